@@ -25,8 +25,12 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     };
     let read = spelled.parse::<SignedDuration>().ok();
     let read = read.and_then(|duration| Duration::try_from(duration).ok());
-    read.filter(|duration| *duration <= YEAR)
-        .ok_or_else(|| format!("{} is not a duration such as \"30s\"", quoted(text)))
+    read.filter(|duration| *duration <= YEAR).ok_or_else(|| {
+        format!(
+            "{} is not a valid duration; expected a value such as \"30s\", up to one year",
+            quoted(text)
+        )
+    })
 }
 
 /// Parses the value of a configuration key.
@@ -50,7 +54,7 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
     let span = parse(text).ok();
     span.and_then(|span| now.checked_add(span).ok()).ok_or_else(|| {
         Problem::usage(format!("{} is not a valid time", quoted(text)))
-            .with_hint("use a time with its zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
+            .with_hint("specify a time with a time zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
     })
 }
 

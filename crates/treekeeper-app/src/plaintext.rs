@@ -11,7 +11,7 @@ use crate::progress::NOTE;
 
 /// The text that replaces the output in a message.
 pub const WITHHELD: &str =
-    "its output can quote decrypted data, so it is printed only with --show-secrets on a terminal";
+    "the output may contain decrypted data and is printed only with --show-secrets on a terminal";
 
 /// Whether this process writes to a terminal, and was started with `--show-secrets`.
 static IS_SHOWN: AtomicBool = AtomicBool::new(false);

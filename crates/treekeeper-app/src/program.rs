@@ -25,7 +25,7 @@ const ERRORS_BYTES_MAX: usize = 4 << 10;
 pub enum ProgramError {
     #[error("cannot be started: {0}")]
     NotStarted(io::Error),
-    #[error("could not be awaited: {0}")]
+    #[error("could not be monitored: {0}")]
     Lost(#[from] io::Error),
     #[error("was interrupted")]
     Interrupted,

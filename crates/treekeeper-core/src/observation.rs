@@ -67,11 +67,11 @@ impl DaemonPresence {
         match self {
             Self::Running => "a daemon is running",
             Self::Down => {
-                "no daemon is running, so nothing is deployed, checked or rolled back automatically"
+                "no daemon is running, so automatic deployments, health checks and rollbacks are suspended"
             }
             Self::None => "no daemon serves the cluster",
             Self::Unknown => {
-                "it is unknown whether a daemon is running, because /treekeeper/leader cannot be read"
+                "cannot determine whether a daemon is running, because /treekeeper/leader is unreadable"
             }
         }
     }

@@ -170,8 +170,6 @@ pub enum Inspect {
     WholeDrift,
     /// The deployment history.
     History,
-    /// The tree as it is printed for people.
-    Tree,
     /// The properties of this znode.
     Properties(String),
 }

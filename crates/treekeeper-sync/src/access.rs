@@ -103,7 +103,7 @@ pub enum AccessDenial {
     #[error("a token is required")]
     Unknown,
     /// The caller's role is insufficient.
-    #[error("{name} has the role {}, and this action requires {}", has.into_str(), needs.into_str())]
+    #[error("{name} has the role {}, but this action requires {}", has.into_str(), needs.into_str())]
     Role { name: String, has: Role, needs: Role },
     /// The caller has a role only in other stages.
     #[error("{name} has access only to these stages: {}", stages.join(", "))]
@@ -199,10 +199,7 @@ impl NewToken {
 pub enum TokenFileError {
     #[error("expected `name role sha256`")]
     Fields,
-    #[error(
-        "a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most \
-         {NAME_BYTES_MAX} of them"
-    )]
+    #[error("a name must consist of at most {NAME_BYTES_MAX} letters, digits, `.`, `_`, `-` and `@`")]
     Name,
     #[error("expected stage names separated by commas, as in `stages=dev,test`")]
     Stages,
@@ -210,7 +207,7 @@ pub enum TokenFileError {
     Role,
     #[error("the third field is not a hexadecimal SHA-256 hash")]
     Hash,
-    #[error("this is a token; the file must contain only its SHA-256 hash")]
+    #[error("expected the SHA-256 hash of a token, found the token itself")]
     Token,
     #[error("this token is already listed on an earlier line")]
     Twice,
@@ -359,7 +356,7 @@ mod tests {
             assert_eq!(judge(None, needs, &tokens), Err(AccessDenial::Unknown));
         }
         let denied = judge(Some(&holder("ada", Role::Viewer)), Role::Operator, &tokens).unwrap_err();
-        insta::assert_snapshot!(denied, @"ada has the role viewer, and this action requires operator");
+        insta::assert_snapshot!(denied, @"ada has the role viewer, but this action requires operator");
     }
 
     #[test]
@@ -409,11 +406,11 @@ mod tests {
         1: expected `name role sha256`
         1: expected `name role sha256`
         1: the role must be viewer, operator or admin
-        2: this is a token; the file must contain only its SHA-256 hash
-        1: this is a token; the file must contain only its SHA-256 hash
+        2: expected the SHA-256 hash of a token, found the token itself
+        1: expected the SHA-256 hash of a token, found the token itself
         2: this token is already listed on an earlier line
-        1: a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most 64 of them
-        1: a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most 64 of them
+        1: a name must consist of at most 64 letters, digits, `.`, `_`, `-` and `@`
+        1: a name must consist of at most 64 letters, digits, `.`, `_`, `-` and `@`
         ");
         let wrong = NewToken::new(&holder("a b", Role::Viewer), [0; 16]);
         assert_eq!(wrong.err(), Some(TokenFileError::Name));

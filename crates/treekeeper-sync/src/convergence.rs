@@ -61,8 +61,8 @@ impl Rest {
             Rest::Stopped => Some("ALL STOP is in effect"),
             Rest::Paused => Some("the hosts are paused, or a sync is in progress"),
             Rest::Restored => Some(
-                "ZooKeeper was restored from an older copy, so this host keeps its version until a sync, a \
-                 rollback or a resume names one",
+                "ZooKeeper was restored from an older copy, so this host keeps its deployed version until a \
+                 sync, rollback or resume sets the cluster version",
             ),
             Rest::NoVersion => Some("the hosts znode has no version"),
         }

@@ -153,13 +153,13 @@ pub enum Refusal {
     #[error("the cluster is stopped, and pausing would lift the stop")]
     Stopped,
     /// There is no stop and no pause to end.
-    #[error("the hosts are not stopped or paused: their version is {0}")]
+    #[error("the hosts are neither stopped nor paused: the cluster version is {0}")]
     Running(ClusterVersion),
     /// Hosts would run another commit than that of the tree.
-    #[error("the live tree is at {0:.12}, the last deployed commit, and not at the requested version")]
+    #[error("the live tree is at {0:.12} (the last deployed commit), not at the requested cluster version")]
     Elsewhere(Revision),
     /// Neither a stop nor the state names a version.
-    #[error("no previous version is recorded")]
+    #[error("no previous cluster version is recorded")]
     NoVersion,
     /// The version that failed on a host is no longer the version in `/hosts`.
     #[error("the cluster version changed in the meantime")]
@@ -173,10 +173,7 @@ pub enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnknownOutcome {
     /// `/hosts` does not have the version that was sent.
-    #[error(
-        "the connection was lost while setting the version, and the version now has a different \
-         value"
-    )]
+    #[error("the connection was lost while setting the cluster version, which now has a different value")]
     Version,
     /// The pin is still there.
     #[error("the connection was lost while unpinning, and the cluster is still pinned")]
@@ -309,7 +306,7 @@ impl Intervention {
         self.sent = None;
         if self.tries == TRIES_MAX {
             let failure = Failure::new(format!(
-                "cannot set the version: other clients changed it {TRIES_MAX} times in a row"
+                "cannot set the cluster version: other clients changed it {TRIES_MAX} times in a row"
             ));
             return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
         }
@@ -368,11 +365,11 @@ impl Intervention {
         }
 
         let failure = match cause {
-            OpFault::NoAuth => Failure::new("permission denied when setting the version")
+            OpFault::NoAuth => Failure::new("permission denied when setting the cluster version")
                 .with_code(Code::DENIED)
                 .with_remedy(Fix::GrantAccess),
             cause => Failure::new(format!(
-                "cannot set the version: {}",
+                "cannot set the cluster version: {}",
                 printable(&cause.to_string())
             ))
             .with_code(Code::SERVER_REFUSED),

@@ -1,4 +1,6 @@
-//! The only table of hints: the next step for each problem, worded for the command that encountered it.
+//! The next step for each blocker and `Remedy`, worded for the command that encountered it.
+//!
+//! An error whose hint is the same for every command carries that hint itself.
 
 mod command;
 mod command_line;
@@ -43,7 +45,7 @@ pub fn sentences(remedies: &[Remedy], command: Command) -> Option<Phrase> {
 pub fn saved_fault(fault: &SavedFault) -> String {
     match fault {
         SavedFault::NotAPlan(why) => {
-            format!("it is not a plan written by `plan --out` ({why})")
+            format!("the file is not a plan written by `plan --out` ({why})")
         }
         SavedFault::Schema { .. } | SavedFault::Digest => fault.to_string(),
     }
@@ -67,7 +69,7 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
     if command == Command::Serve {
         return match again {
             Retry::AfterStoppingOtherWriter => {
-                "find the client that writes there; `serve` retries automatically"
+                "find the client that writes to that znode; `serve` retries automatically"
             }
             Retry::OnSteadyConnections => {
                 "find out why connections to ZooKeeper are dropping; `serve` retries \
@@ -78,12 +80,12 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
     }
     match again {
         Retry::FromTheStart if command == Command::Sync => "the next sync starts over",
-        Retry::FromTheStart => "run the same command again: it starts over",
+        Retry::FromTheStart => "run the same command again to start over",
         Retry::AtOnce => "run the same command again",
-        Retry::ForTheRest => "run the same command again: it writes only the remaining changes",
-        Retry::AfterConflict => "the znode was written after the tree was read: run the same command again",
+        Retry::ForTheRest => "run the same command again to write the remaining changes",
+        Retry::AfterConflict => "the znode was modified after the tree was read; run the same command again",
         Retry::AfterStoppingOtherWriter => {
-            "find the client that writes there, then run the same command again"
+            "find the client that writes to that znode, then run the same command again"
         }
         Retry::OnSteadyConnections => {
             "find out why connections to ZooKeeper are dropping, then run the same command again"
@@ -96,14 +98,14 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
             "run the same command again when no sync is running (see `treekeeper lock show`)"
         }
         Retry::AfterStatusCheck => "check `treekeeper status`, then run the same command again",
-        Retry::BySync => "run `treekeeper sync` to repair it",
+        Retry::BySync => "run `treekeeper sync` to repair the tree",
     }
 }
 
 /// Returns the hint that names a read-only command with which to investigate a problem.
 fn inspecting(inspect: &Inspect) -> Phrase {
     match inspect {
-        Inspect::LockHolder => "`treekeeper lock show` shows who holds it",
+        Inspect::LockHolder => "`treekeeper lock show` shows the lock holder",
         Inspect::Cluster => "`treekeeper status` shows the current state",
         Inspect::ClusterLater => {
             "run `treekeeper status` when ZooKeeper is reachable again; a sync applies any \
@@ -115,15 +117,16 @@ fn inspecting(inspect: &Inspect) -> Phrase {
             "nothing is left to do; `treekeeper plan` shows what the newest commit would change"
         }
         Inspect::Plan => "`treekeeper plan` shows what a sync would do",
-        Inspect::Files(commit) => return phrase!("list them with `treekeeper plan --revision {}`", commit),
+        Inspect::Files(commit) => {
+            return phrase!("list the errors with `treekeeper plan --revision {}`", commit);
+        }
         Inspect::WholeDrift => "`treekeeper diff` without a path shows the drift of all managed znodes",
         Inspect::History => {
-            "`treekeeper history` lists them; to use an older commit, run `treekeeper rollback \
-             REV`"
+            "`treekeeper history` lists the recorded deployments; to use an older commit, run \
+             `treekeeper rollback REV`"
         }
-        Inspect::Tree => "`treekeeper tree` can still show it",
         Inspect::Properties(path) => {
-            return phrase!("list its properties with `treekeeper blame {}`", path);
+            return phrase!("list the znode's properties with `treekeeper blame {}`", path);
         }
     }
     .into()
@@ -156,18 +159,18 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> Phrase {
                 path
             );
         }
-        CandidateRemedy::List => "`treekeeper lock show` lists them",
+        CandidateRemedy::List => "`treekeeper lock show` lists the lock entries",
         CandidateRemedy::ListOthers => {
-            "it may have been released; `treekeeper lock show` lists the current entries"
+            "the entry may have been released; `treekeeper lock show` lists the current entries"
         }
-        CandidateRemedy::NameFullPath => "pass its full path, as printed by `treekeeper lock show`",
-        CandidateRemedy::ShowCurrent => "`treekeeper lock show` shows its current state",
+        CandidateRemedy::NameFullPath => "pass the entry's full path, as printed by `treekeeper lock show`",
+        CandidateRemedy::ShowCurrent => "`treekeeper lock show` shows the current state of the lock",
         CandidateRemedy::Recheck => "run `treekeeper lock show` again",
         CandidateRemedy::DeleteChildren(path) => {
             let path = printable(path);
             return format!(
-                "inspect them with `zkCli.sh ls {path}`, then remove them with `zkCli.sh \
-                 deleteall {path}`"
+                "inspect the children with `zkCli.sh ls {path}`, then remove the entry and its children with \
+                 `zkCli.sh deleteall {path}`"
             )
             .into();
         }
@@ -177,9 +180,9 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> Phrase {
 
 /// Describes a rollback that changes nothing, given the last commit that changed a znode and the one before it.
 pub fn idle_rollback(target: &Revision, last_change: Option<(&str, &str)>) -> String {
-    let mut warning = format!("a rollback to {target:.12} changes no znode");
+    let mut warning = format!("a rollback to {target:.12} does not change any znodes");
     if let Some((changed, before)) = last_change {
-        warning += &format!("; `rollback {before:.12}` undoes the last change, which {changed:.12} made");
+        warning += &format!("; `rollback {before:.12}` undoes the last change, made by {changed:.12}");
     }
     printable(&warning).into_owned()
 }
@@ -189,7 +192,8 @@ pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
     let way_back = match branch.choice {
         BranchChoice::Successor => ", which no longer exists".to_owned(),
         BranchChoice::Explicit | BranchChoice::Default => format!(
-            "; to return, sync with `--branch {}`, and add `--allow-rewind` if it lacks this commit",
+            "; to switch back, sync with `--branch {}`, and add `--allow-rewind` if that branch does not \
+             contain this commit",
             shell_word(former)
         ),
     };
@@ -202,7 +206,9 @@ pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
 
 /// Returns the warning for a pruning sync that a pin refuses.
 pub fn pruning_under_pin(pinned: &Revision) -> String {
-    format!("this is not the pinned commit; to prune that, add `--revision {pinned:.12}`")
+    format!(
+        "the target is not the pinned commit; to prune at the pinned commit, add `--revision {pinned:.12}`"
+    )
 }
 
 #[cfg(test)]
@@ -215,7 +221,7 @@ mod tests {
         assert_eq!(sentences(&[], Command::Sync), None);
         assert_eq!(
             sentences(&steps, Command::Sync).as_deref(),
-            Some("look at it; run `treekeeper sync` to repair it")
+            Some("look at it; run `treekeeper sync` to repair the tree")
         );
     }
 }

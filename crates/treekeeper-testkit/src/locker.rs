@@ -43,10 +43,10 @@ impl KazooHolder {
     pub fn start(style: Style, connect: &str) -> KazooHolder {
         let mut process = Process::start(&python(), "hold", style, connect);
         let mut word = String::new();
-        let output = process.0.stdout.as_mut().expect("its output is a pipe");
+        let output = process.0.stdout.as_mut().expect("the output size is a pipe");
         BufReader::new(output)
             .read_line(&mut word)
-            .expect("its output can be read");
+            .expect("the output size can be read");
         let is_held = match word.trim() {
             "held" => true,
             "refused" => false,
@@ -105,8 +105,10 @@ impl Process {
     fn end(mut self) -> String {
         drop(self.0.stdin.take());
         let mut said = String::new();
-        let output = self.0.stdout.as_mut().expect("its output is a pipe");
-        output.read_to_string(&mut said).expect("its output can be read");
+        let output = self.0.stdout.as_mut().expect("the output size is a pipe");
+        output
+            .read_to_string(&mut said)
+            .expect("the output size can be read");
         let status = self.0.wait().expect("a child can be waited for");
         assert!(status.success(), "the kazoo script ended with {status}");
         said

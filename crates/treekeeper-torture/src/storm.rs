@@ -43,7 +43,7 @@ pub fn run(binary: &Binary, servers: &Ensemble, hooks: usize, tally: &Tally) {
         let hosts = client.get(HOSTS).expect("the server answers");
         hosts.is_some_and(|(data, _)| String::from_utf8_lossy(&data).contains(commit))
     };
-    wait("the first commit", || is_live(&first));
+    wait("the first deployed commit", || is_live(&first));
     wait("both to ask git", || {
         replicas.iter().all(|replica| replica.looks() > 0)
     });

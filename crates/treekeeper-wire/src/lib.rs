@@ -35,16 +35,16 @@ pub enum Malformed {
     #[error("the frame ends inside a field")]
     Truncated,
     /// A length is negative, or exceeds the rest of the frame or the frame limit.
-    #[error("a length cannot be")]
+    #[error("invalid length")]
     Length,
     /// A field is null that must not be.
-    #[error("a field is null that must not be")]
+    #[error("a required field is null")]
     Null,
     /// A number is not valid in its field.
-    #[error("a number stands for nothing here")]
+    #[error("a field contains an invalid number")]
     Number,
     /// The create mode does not exist, or is not allowed in this operation.
-    #[error("no such kind of node")]
+    #[error("invalid create mode")]
     CreateMode,
 }
 

@@ -15,7 +15,7 @@ pub enum Error {
     #[error(transparent)]
     Server(ErrorCode),
     /// The server answered with an error that no known release has.
-    #[error("the server answered with the unknown error code {0}")]
+    #[error("the server returned the unknown error code {0}")]
     UnknownCode(i32),
     /// The connection broke after the request was sent. The session may live on.
     #[error("the connection was lost")]
@@ -27,10 +27,10 @@ pub enum Error {
     #[error("the server's reply is malformed: {0}")]
     Malformed(Malformed),
     /// The reply was refused by its announced length.
-    #[error("the server's reply is too long")]
+    #[error("the server's reply exceeds the size limit")]
     ReplyTooLong,
     /// Servers before 3.9 keep one persistent watch per path and connection, so the two modes cannot share a path.
-    #[error("the path has a persistent watch of the other mode")]
+    #[error("the path already has a persistent watch with a different mode")]
     WatchConflict,
 }
 
@@ -38,18 +38,18 @@ pub enum Error {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum End {
     /// A server reported the expiry, or no server responded for longer than the timeout.
-    #[error("the session has expired")]
+    #[error("the session expired")]
     Expired,
     #[error("the session was closed")]
     Closed,
     /// A server refused the credentials, also one that would go on with an anonymous session.
-    #[error("the server refused the credentials")]
+    #[error("the server rejected the credentials")]
     AuthFailed,
     /// A server admits only clients that have authenticated.
     #[error("the server requires authentication")]
     AuthRequired,
     /// A server has no SASL, so the session would be anonymous.
-    #[error("the server has no SASL")]
+    #[error("SASL is not enabled on the server")]
     NoSasl,
     /// The SASL mechanism gave up.
     #[error(transparent)]
@@ -72,7 +72,7 @@ pub struct MultiError {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ConnectError {
     /// No server answered in time, and none refused.
-    #[error("no server answered in time")]
+    #[error("no server responded before the timeout")]
     Silence,
     /// Every attempt failed; this is the most telling failure of the last round.
     #[error(transparent)]
@@ -88,7 +88,7 @@ pub enum DialError {
     /// The name has no address, or nothing accepts connections there.
     #[error("{0}")]
     Unreachable(Arc<io::Error>),
-    #[error("the server did not answer")]
+    #[error("the server did not respond")]
     Silence,
     /// The server closed or reset the connection, or does not speak TLS.
     #[error("the server closed the connection")]
@@ -97,16 +97,16 @@ pub enum DialError {
     #[error("the server has no leader")]
     NoLeader,
     /// The answer is not ZooKeeper's.
-    #[error("the answer is not that of a ZooKeeper server")]
+    #[error("the response is not from a ZooKeeper server")]
     NotZooKeeper,
     /// The TLS handshake failed for another reason than the server's certificate.
     #[error("the TLS handshake failed: {0}")]
     Tls(rustls::Error),
     /// The server's certificate is not trusted, or is for another name.
-    #[error("its certificate is not accepted: {0}")]
+    #[error("the server's certificate was rejected: {0}")]
     Certificate(rustls::CertificateError),
     /// The server's certificate names its host in the CN at most, which TLS libraries no longer accept.
-    #[error("its certificate has no subjectAltName; a CN is not enough")]
+    #[error("the server's certificate has no subjectAltName; a CN is not sufficient")]
     NoSubjectAltName {
         /// The name or address that the certificate has to list.
         host: String,

@@ -29,13 +29,13 @@ pub struct Tls {
 /// Why PEM files cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    #[error("the authorities' file has no usable certificate")]
+    #[error("the CA file contains no usable certificate")]
     NoAuthority,
-    #[error("the client's certificate file has no certificate")]
+    #[error("the client certificate file contains no certificate")]
     NoCertificate,
-    #[error("the client's key file has no unencrypted private key")]
+    #[error("the client key file contains no unencrypted private key")]
     NoKey,
-    #[error("the client's key cannot be used with its certificate: {0}")]
+    #[error("the client key cannot be used with the client certificate: {0}")]
     Identity(rustls::Error),
 }
 

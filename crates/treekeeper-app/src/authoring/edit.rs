@@ -111,14 +111,14 @@ pub fn link(target: &str, source: &str) -> Result<(ZnodePath, PropertyAssignment
         }
         _ => {
             return Err(Problem::usage(format!(
-                "{} is not a link path: expected a znode path, a slash and the link's name",
+                "{} is not a valid link path: expected a znode path, a slash and the link's name",
                 quoted(source)
             )));
         }
     };
     if target.is_empty() || name.contains(char::is_whitespace) || target.contains(char::is_whitespace) {
         return Err(Problem::usage(
-            "a link's name and target must not be empty or contain spaces",
+            "a link's name and target must not be empty and must not contain spaces",
         ));
     }
     let target = match target.strip_suffix('/') {
@@ -149,7 +149,7 @@ pub fn place(
 ) -> Result<EditTarget, Problem> {
     if path.is_within(hosts.path()) {
         if path == *hosts.path() && changes.iter().any(|(key, _)| *key == "version") {
-            let problem = Problem::refused("the version cannot be set as a property");
+            let problem = Problem::refused("the cluster version cannot be set as a property");
             return Err(problem
                 .with_code(Code::RESERVED)
                 .with_remedy(Fix::UseVersionCommands));
@@ -233,10 +233,10 @@ pub fn setting(text: &str, secret_names: &SecretNames) -> Result<PropertyAssignm
     let value = expression::evaluate(source.trim()).and_then(|value| value.to_property_value(key));
     let value = value.map_err(|error| {
         if looks_secret(key, secret_names) {
-            let what = "is invalid; details are hidden because it may be a secret";
+            let what = "is invalid; details are hidden because the value may be a secret";
             return Problem::usage(format!("the value of {} {what}", printable(key)));
         }
-        let problem = Problem::usage(format!("the value of {}: {}", printable(key), error.message));
+        let problem = Problem::usage(format!("invalid value for {}: {}", printable(key), error.message));
         match error.help {
             Some(help) => problem.with_hint(help),
             None => problem,

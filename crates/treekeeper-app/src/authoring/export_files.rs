@@ -38,13 +38,13 @@ fn write_then(
     if !is_empty {
         let place = place.to_string_lossy();
         let place = printable(&place);
-        return Err(
-            Problem::error(format!("{place} is not empty: its files would become znodes too"))
-                .with_code(Code::FILE_SYSTEM)
-                .with_hint(format!(
-                    "choose a new directory, or empty this one: rm -r {place}"
-                )),
-        );
+        return Err(Problem::error(format!(
+            "{place} is not empty: the existing files would also become znodes"
+        ))
+        .with_code(Code::FILE_SYSTEM)
+        .with_hint(format!(
+            "choose a new directory, or delete the existing directory with `rm -r {place}`"
+        )));
     }
 
     // A subtree of one znode replaces the empty directory.
@@ -115,12 +115,11 @@ pub fn path_below(path: &Path, directory: &Path) -> Option<String> {
 pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, Problem> {
     let from = &path_below(files, Path::new("")).ok_or_else(|| {
         Problem::usage(
-            "--mount writes treekeeper.toml in the working directory, so the files must be \
-             below it",
+            "--mount writes treekeeper.toml in the working directory, so the files must be inside that \
+             directory",
         )
         .with_hint(
-            "run the command in the directory of the tree files, and export into a \
-                 subdirectory",
+            "run the command in the directory that contains the tree files, and export to a subdirectory",
         )
     })?;
 
@@ -137,8 +136,8 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
 pub(super) fn check_mountable(at: &ZnodePath, run_time_root: Option<&str>) -> Result<(), Problem> {
     if let Some(root) = run_time_root {
         return Err(Problem::refused(format!(
-            "{root} is the runtime state of a running system, and syncing it from git would \
-             overwrite that system's changes"
+            "{root} holds the runtime state of another system; a sync from git would overwrite that system's \
+             changes"
         ))
         .with_code(Code::RUN_TIME_ROOT));
     }
@@ -164,9 +163,9 @@ pub fn write_mounted(files: &[(String, SharedBytes)], place: &Path, mount: &Moun
     if declared.iter().any(|known| known.mount.at == mount.at) {
         let at = printable(mount.at.as_str());
         return Err(
-            Problem::error(format!("{SETTINGS_FILE} already mounts something else at {at}"))
+            Problem::error(format!("{SETTINGS_FILE} already has a different mount at {at}"))
                 .with_code(Code::MOUNTED_TWICE)
-                .with_hint("remove that mount, or correct its `from`"),
+                .with_hint("remove the existing mount, or correct its `from`"),
         );
     }
 

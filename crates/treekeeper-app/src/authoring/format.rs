@@ -134,7 +134,7 @@ pub fn write(path: &Path, source: &SourceFile, text: &str) -> Result<(), Problem
 
 fn replace(path: &Path, before: &[u8], text: &str) -> io::Result<()> {
     if fs::read(path)? != before {
-        return Err(io::Error::other("it was modified during formatting"));
+        return Err(io::Error::other("the file was modified during formatting"));
     }
     let name = path.file_name().unwrap_or(OsStr::new("file")).to_string_lossy();
     let temporary = path.with_file_name(format!(".{name}.{}", uuid::Uuid::new_v4().simple()));

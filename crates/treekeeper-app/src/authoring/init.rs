@@ -71,7 +71,7 @@ pub fn check_is_new(directory: &Path) -> Result<(), Problem> {
         Some(name) => {
             let file = printable(&directory.join(name).to_string_lossy()).into_owned();
             Err(Problem::error(format!(
-                "this is a treekeeper repository: {file} already exists; nothing was written"
+                "the directory is already a treekeeper repository: {file} exists; nothing was written"
             ))
             .with_code(Code::FILE_SYSTEM)
             .with_hint("add a subtree with `treekeeper init --add PATH`, or choose a new directory"))
@@ -86,7 +86,7 @@ fn exists(path: &Path) -> Problem {
         printable(&path.to_string_lossy())
     ))
     .with_code(Code::FILE_SYSTEM)
-    .with_hint("init never overwrites a file: move this one, or choose a new directory")
+    .with_hint("init never overwrites files: move the existing file, or choose a new directory")
 }
 
 /// Returns the files, links and submodules below a directory that git tracks or would add.
@@ -170,7 +170,7 @@ impl Target {
         files.push((SETTINGS_FILE, &settings));
         files.sort_unstable_by_key(|(name, _)| *name);
         git::stage(directory, &files).map_err(|error| {
-            Problem::error(format!("the files were written, but not staged: {error}"))
+            Problem::error(format!("the files were written but not staged: {error}"))
                 .with_hint("run `git init` and `git add --force .` in the directory")
         })?;
         Ok(warnings)

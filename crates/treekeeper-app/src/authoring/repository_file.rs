@@ -73,7 +73,7 @@ impl RepositoryFile {
             .with_code(SettingsFault::CODE)
             .with_hint(
                 "write [[mount]], [[validate]] and [ownership] as sections, not as inline tables; if the \
-                     file is at a limit, adopt fewer subtrees with `treekeeper init --add PATH`",
+                 file exceeds a limit, adopt fewer subtrees with `treekeeper init --add PATH`",
             )
         })?;
         Ok(bytes)

@@ -68,7 +68,7 @@ impl TreeFiles {
             }
             _ => {
                 return Err(Problem::usage(
-                    "pass either files, or directories, which are layered in order",
+                    "pass either files or directories, not both; directories are layered in order",
                 ));
             }
         }

@@ -41,7 +41,9 @@ impl Worktree {
                 shown(&layers[0])
             ))
             .with_code(Code::CONFIGURATION)
-            .with_hint("run it in a clone of the repository, or create one with `treekeeper init`"));
+            .with_hint(
+                "run the command in a clone of the repository, or create a repository with `treekeeper init`",
+            ));
         }
 
         let snapshot = Snapshot::of(top)
@@ -109,10 +111,10 @@ fn check_is_complete(
     };
     match snapshot.omitted.iter().find(is_needed) {
         Some(file) => Err(Problem::error(format!(
-            "the sparse checkout lacks {}",
+            "the sparse checkout does not include {}",
             printable(&file.to_string_lossy())
         ))
-        .with_hint("add its directory with `git sparse-checkout add`")),
+        .with_hint("add the file's directory with `git sparse-checkout add`")),
         None => Ok(()),
     }
 }

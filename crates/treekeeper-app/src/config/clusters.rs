@@ -33,11 +33,14 @@ impl Sources {
         let shared = files::joined(&layers)?;
         if shared.clusters.len() > CLUSTERS_MAX {
             let message = format!("the configuration has more than {CLUSTERS_MAX} clusters");
-            return Err(Problem::configuration(message).with_hint("divide them among several daemons"));
+            return Err(
+                Problem::configuration(message).with_hint("divide the clusters among several daemons")
+            );
         }
         if let Some(name) = shared.clusters.keys().find(|name| !is_fleet_name(name)) {
             return Err(Problem::configuration(format!(
-                "{} is not a cluster name: use at most 64 letters, digits, `-` and `_`",
+                "{} is not a valid cluster name: use at most 64 letters, digits, `-` and `_`, starting with \
+                 a letter or digit",
                 quoted(name)
             )));
         }
@@ -58,7 +61,7 @@ impl Sources {
                 None => format!("the configuration has no cluster {}", quoted(requested)),
             },
             (None, _) => format!(
-                "the configuration has {} clusters, and this command works on one",
+                "the configuration has {} clusters, but this command operates on a single cluster",
                 names.len()
             ),
         };
@@ -66,7 +69,7 @@ impl Sources {
             "omit --cluster, or add a section [clusters.NAME]".to_owned()
         } else {
             format!(
-                "pass --cluster with one of {}; `fleet` shows them all",
+                "pass --cluster with one of {}; `fleet` lists all clusters",
                 listed(&names, 10)
             )
         }))
@@ -154,7 +157,7 @@ fn check(table: &Table, section: &str) -> Result<(), String> {
         let is_shared = matches!(&key[..], "cluster" | "clusters" | "webhook")
             || (section == "serve." && !OF_A_CLUSTER.contains(&&name[..]));
         if is_shared {
-            return Err(format!("{key} cannot be set for one cluster"));
+            return Err(format!("{key} cannot be set per cluster"));
         }
         if let Some(below) = value.as_table()
             && sections().iter().any(|section| section.name == key)

@@ -166,7 +166,7 @@ mod tests {
         insta::assert_snapshot!(shown("repair", "yes"), @r#"repair must be true or false, not "yes""#);
         insta::assert_snapshot!(shown("lock", "mine"), @"lock must be one of `zktools`, `kazoo`, `both`, not `mine`");
         insta::assert_snapshot!(shown("git.retries", "1\nurl = 'x'"), @r#"git.retries must be a non-negative integer, not "1\nurl = 'x'""#);
-        insta::assert_snapshot!(shown("auth.digest", "ada:hunter2"), @"invalid value for auth.digest; it is not shown because it may be a secret");
-        insta::assert_snapshot!(shown("webhook.secret", "hunter2"), @"invalid value for webhook.secret; it is not shown because it may be a secret");
+        insta::assert_snapshot!(shown("auth.digest", "ada:hunter2"), @"invalid value for auth.digest; the value is hidden because it may be a secret");
+        insta::assert_snapshot!(shown("webhook.secret", "hunter2"), @"invalid value for webhook.secret; the value is hidden because it may be a secret");
     }
 }

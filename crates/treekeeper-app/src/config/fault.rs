@@ -14,7 +14,7 @@ pub fn redacted_sentence(message: &str, key: &str) -> String {
     let is_word = WORDS.iter().any(|name| key.ends_with(name));
     let names_secrets = SECRET_SECTIONS.iter().any(|section| key.starts_with(section));
     if names_secrets && !is_word || key.ends_with(SECRET_KEY) {
-        format!("invalid value for {key}; it is not shown because it may be a secret")
+        format!("invalid value for {key}; the value is hidden because it may be a secret")
     } else {
         sentence(message, key)
     }
@@ -44,7 +44,8 @@ pub fn sentence(message: &str, key: &str) -> String {
                 .to_owned(),
             Some(place) if name == "allow" => {
                 format!(
-                    "`allow` belongs {place}, and `[[allow]]` in the repository file (treekeeper.toml in git)"
+                    "`allow` belongs {place}; `[[allow]]` belongs in the repository file (treekeeper.toml in \
+                     git)"
                 )
             }
             Some(place) => format!("`{name}` belongs {place}"),

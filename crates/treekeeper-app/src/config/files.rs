@@ -17,8 +17,8 @@ use crate::problem::Problem;
 use crate::progress::NOTE;
 
 /// The hint for an invalid `tls` in `[auth]`.
-const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities, and `tls = { ca = \"FILE\" \
-                        }` uses those in a file";
+const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities; `tls = { ca = \"FILE\" }` \
+                        reads the authorities from a file";
 /// The hint for an invalid `acl` in `[auth]`.
 pub const ACL_HINT: &str = "acl must be \"inherit\", \"open\", \"creator\", or a list such as \
                             [\"world:anyone:r\", \"auth::cdrwa\"]";
@@ -202,7 +202,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
         && !is_word
     {
         let problem = Problem::configuration(format!(
-            "{place}: invalid value in [{section}]; it is not shown because it may be a secret"
+            "{place}: invalid value in [{section}]; the value is hidden because it may be a secret"
         ));
         let name = printable(whole_line.split('=').next().unwrap_or_default().trim());
         return if is_of_auth {
@@ -307,7 +307,7 @@ mod tests {
             "[commit_status]\ntoken",
         ] {
             let said = wrong(&format!("{section} = 'canary'"));
-            assert!(!said.contains("canary") && said.contains("not shown"), "{said}");
+            assert!(!said.contains("canary") && said.contains("is hidden"), "{said}");
         }
         let said = wrong("[[notify]]\nevents = ['sync']");
         assert!(said.contains("`sync`") && said.contains("`synced`"), "{said}");

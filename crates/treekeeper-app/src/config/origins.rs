@@ -278,7 +278,7 @@ fn without_cluster_secrets(value: toml::Value) -> toml::Value {
 fn without_password(value: &toml::Value) -> toml::Value {
     let shown = match GitUrl::parse(value.as_str().unwrap_or_default()) {
         Ok(url) => url.to_string(),
-        Err(_) => "(not shown: it is not an allowed git URL)".to_owned(),
+        Err(_) => "(hidden: not an allowed git URL)".to_owned(),
     };
     toml::Value::String(shown)
 }

@@ -29,7 +29,7 @@ pub(crate) fn acl_policy(keys: &AclKeys, new_acl: &NewAcl) -> Result<AclPolicy, 
         let wrong = |why: &str| Problem::configuration(format!("{place} is invalid: {why}"));
         if name == ANYONE || key.all().is_empty() {
             return Err(wrong(if name == ANYONE {
-                "it is built in"
+                "the name is reserved for a built-in principal"
             } else {
                 "the list is empty"
             }));
@@ -72,7 +72,7 @@ fn stored_identities(text: &str) -> Result<Vec<Identity>, String> {
         })
     };
     if lines.is_empty() {
-        return Err("it has no identity".to_owned());
+        return Err("the file or variable contains no identity".to_owned());
     }
     lines.iter().map(parse).collect()
 }
@@ -94,12 +94,14 @@ fn hardening(
                 // The name is not shown, since it may contain the hash of a digest.
                 (None, _) if name.contains(':') => {
                     return Err(wrong(
-                        "lists an identity; give it a name in [acl.principals], and list that".to_owned(),
+                        "lists an identity; define a principal for it in [acl.principals], and list the \
+                         principal's name"
+                            .to_owned(),
                     ));
                 }
                 (None, _) => {
                     return Err(wrong(format!(
-                        "names {}, which [acl.principals] does not define",
+                        "lists {}, which is not defined in [acl.principals]",
                         quoted(name)
                     )));
                 }
@@ -110,7 +112,7 @@ fn hardening(
         match key {
             "syncers" if names.is_empty() => Err(wrong("is empty".to_owned())),
             "syncers" | "agents" if acl.anonymous_permissions() != 0 => {
-                Err(wrong("would admit every client".to_owned()))
+                Err(wrong("would grant access to every client".to_owned()))
             }
             _ => Ok(identities),
         }
@@ -132,7 +134,7 @@ pub(crate) fn decrypters(config: &Config) -> Result<Decrypters, Problem> {
         let section = format!("[decrypt.{}]", printable(name));
         if keys.run.is_empty() || keys.paths.is_empty() {
             return Err(Problem::configuration(format!(
-                "{section} needs a program in `run` and a glob in `paths`"
+                "{section} requires a program in `run` and a glob in `paths`"
             )));
         }
         let timeout = keys

@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub fn before_sync(sections: &[HookKeys]) -> Result<Vec<Hook>, Problem> {
     if sections.iter().any(|keys| keys.required) {
         return Err(Problem::configuration(
-            "the machine configuration: [[before_sync]]: `required` is a key of [[after_sync]]",
+            "the machine configuration: [[before_sync]]: `required` is valid only in [[after_sync]]",
         ));
     }
     sections
@@ -58,11 +58,11 @@ fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook
     };
     if keys.run.is_empty() || paths.is_empty() {
         let and = if default_paths.is_empty() {
-            "`paths`, and "
+            "a glob in `paths` and "
         } else {
             ""
         };
-        return Err(wrong(&format!("it requires {and}`run` with a program")));
+        return Err(wrong(&format!("the section requires {and}a program in `run`")));
     }
 
     let timeout = keys

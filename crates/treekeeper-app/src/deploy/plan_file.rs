@@ -85,7 +85,9 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
     let opened = File::open(file).map_err(unreadable)?;
     let read = opened.take(BYTES_MAX + 1).read_to_end(&mut bytes);
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other("it is too large to be a plan")));
+        return Err(unreadable(io::Error::other(
+            "the file exceeds the size limit for a plan",
+        )));
     }
     let text = crate::files::text_file::clean_text(&bytes).map_err(unreadable)?;
     SavedPlan::read(&text).map_err(|fault| {
@@ -107,7 +109,7 @@ pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> 
         return Ok(());
     }
     let made_for = format!(
-        "the plan was created for {}, but this is {}",
+        "the plan was created for {}, but the current connection string is {}",
         printable(theirs),
         printable(ours)
     );

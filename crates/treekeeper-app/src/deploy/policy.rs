@@ -82,7 +82,7 @@ impl SyncPolicy {
         };
 
         if config.repair && config.on_drift.is_some_and(|mode| mode != OnDrift::Overwrite) {
-            let message = "`repair = true` overwrites drift, so `on_drift` can only be \"overwrite\"";
+            let message = "`repair = true` overwrites drift, so `on_drift` must be \"overwrite\"";
             return Err(Problem::configuration(message));
         }
 

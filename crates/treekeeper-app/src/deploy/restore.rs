@@ -35,7 +35,8 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
     let mut located = zk::read_index(session, &stored, number).await?;
     if located.is_empty() {
         let message = format!(
-            "there is no backup {number}: that operation saved nothing, or newer backups have replaced it"
+            "backup {number} does not exist: the operation saved no znodes, or newer backups replaced this \
+             backup"
         );
         return Err(Problem::absent(message)
             .with_code(Code::NO_WAY_BACK)
@@ -54,7 +55,10 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
             printable(path.as_str())
         ))
         .with_code(Code::NO_NODE)
-        .with_hint(phrase!("`treekeeper history show {}` lists its znodes", number)));
+        .with_hint(phrase!(
+            "`treekeeper history show {}` lists the znodes in the backup",
+            number
+        )));
     }
 
     // Saved ancestors of the requested paths are read too; they are restored only if they are absent.

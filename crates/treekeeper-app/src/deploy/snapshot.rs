@@ -76,7 +76,7 @@ pub async fn take(
         }
     }
     Err(
-        Problem::error("syncs kept changing the tree while it was being read")
+        Problem::error("concurrent syncs repeatedly changed the tree while it was being read")
             .with_code(Code::PLAN_STALE)
             .with_remedy(Retry::BetweenSyncs),
     )
@@ -98,7 +98,7 @@ fn wanted_roots(cluster: &ClusterReading, besides: &ZnodePath) -> Result<BTreeSe
     if let Some(top) = besides.names().next() {
         if RESERVED_ROOTS.contains(&top) {
             let top = printable(top);
-            let problem = Problem::refused(format!("/{top} is reserved, and is never part of a plan"));
+            let problem = Problem::refused(format!("/{top} is reserved and is never part of a plan"));
             return Err(problem.with_code(Code::RESERVED));
         }
         roots.insert(top.to_owned());
@@ -135,7 +135,9 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
         File::open(file).and_then(|opened| opened.take(BYTES_MAX + 1).read_to_end(&mut bytes))
     };
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other("it is too large to be a snapshot")));
+        return Err(unreadable(io::Error::other(
+            "the file exceeds the size limit for a snapshot",
+        )));
     }
     let bytes = treekeeper_model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))

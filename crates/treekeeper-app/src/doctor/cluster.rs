@@ -43,8 +43,8 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         return Finding::fail(
             "cluster",
             format!("{} {fault}", cluster.hosts_path),
-            "if it belongs to another program, set `path` in [hosts] to another znode; \
-             otherwise run `treekeeper resume VERSION` with the commit that the hosts run",
+            "if the znode belongs to another program, set `path` in [hosts] to a different znode; otherwise \
+             run `treekeeper resume VERSION` with the commit that the hosts run",
         );
     }
     match &cluster.state {
@@ -56,12 +56,12 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         Observed::Unreadable { fault, .. } => Finding::fail(
             "cluster",
             fault.to_string(),
-            "use the release that wrote it, or a newer one",
+            "use the treekeeper release that wrote the state, or a newer release",
         ),
         Observed::Known(StateNode::Absent) if cluster.is_state_gone => Finding::warning(
             "cluster",
             "/treekeeper/state is missing, so the deployed commit is unknown",
-            "run `treekeeper sync` to recreate it",
+            "run `treekeeper sync` to recreate the znode",
         ),
         Observed::Known(StateNode::Absent) if cluster.hosts_node.is_some() => Finding::ok(
             "cluster",
@@ -77,21 +77,21 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         Observed::Known(StateNode::Present(..)) if cluster.state.is_applying() => Finding::warning(
             "cluster",
             "a sync is incomplete",
-            "`treekeeper status` shows how to finish it",
+            "`treekeeper status` shows how to finish the sync",
         ),
         Observed::Known(StateNode::Present(state, _)) if state.roots_version.is_none() => Finding::warning(
             "cluster",
             "/treekeeper/roots is missing, so the managed znodes are unknown",
-            "run `treekeeper sync` to recreate it",
+            "run `treekeeper sync` to recreate the znode",
         ),
         Observed::Known(StateNode::Present(..)) if cluster.is_history_gone => Finding::warning(
             "cluster",
             "/treekeeper/history is missing, so earlier deployments are unknown",
-            "run `treekeeper sync` to recreate it",
+            "run `treekeeper sync` to recreate the znode",
         ),
         Observed::Known(StateNode::Present(state, _)) => Finding::ok(
             "cluster",
-            format!("the state is readable and manages {}", roots(state.roots.len())),
+            format!("the state is readable and lists {}", roots(state.roots.len())),
         ),
     }
 }
@@ -111,8 +111,8 @@ pub fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
-        "repeat any lost rollback, stop or pause; `treekeeper diff` shows the differences, and how to \
-         repair them",
+        "repeat any lost rollback, stop or pause; `treekeeper diff` shows the differences and how to repair \
+         them",
     )
 }
 
@@ -122,16 +122,14 @@ pub fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Find
         return Finding::fail(
             "access",
             format!("ACLs deny {}", some(&reach.denied)),
-            "grant the permission to treekeeper's identity, or configure an identity that has \
-             it in [auth]",
+            "grant the permission to treekeeper's identity, or configure an authorized identity in [auth]",
         );
     }
     if !reach.hidden.is_empty() {
         return Finding::warning(
             "access",
             format!("no permission to read the ACL of {}", some(&shown(&reach.hidden))),
-            "grant read permission to treekeeper's identity, or configure an identity that has \
-             it in [auth]",
+            "grant read permission to treekeeper's identity, or configure an authorized identity in [auth]",
         );
     }
     Finding::ok(
@@ -148,7 +146,7 @@ pub fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
     let fix = if cluster.host_faults().iter().any(|fault| fault.is_denied()) {
         "grant read permission to treekeeper's identity"
     } else {
-        "restart the agent of that host, or delete the znode"
+        "restart the host's agent, or delete the znode"
     };
     Some(Finding::fail(
         "hosts",
@@ -184,7 +182,7 @@ pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
         return Finding::ok("open ACLs", "none");
     }
     let fix = if has_credentials {
-        "`treekeeper acl harden` closes treekeeper's own znodes, and [[acl.rule]] the managed ones; \
+        "protect treekeeper's own znodes with `treekeeper acl harden`, and managed znodes with [[acl.rule]]; \
          `treekeeper acl audit` lists every open znode"
     } else {
         "if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs"
@@ -199,21 +197,20 @@ pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
 /// Reports whether new znodes would be readable only by some identities.
 pub fn new_acls(found: Result<Vec<Restricted>, ZkError>) -> Finding {
     match found {
-        Ok(found) if found.is_empty() => Finding::ok("new znodes", "anyone can read and change them"),
+        Ok(found) if found.is_empty() => Finding::ok("new znodes", "readable and writable by anyone"),
         Ok(found) if found.iter().all(|acl| acl.readers.is_none()) => {
             Finding::ok("new znodes", some(&of_each(&found)))
         }
         Ok(found) => Finding::warning(
             "new znodes",
             some(&of_each(&found)),
-            "if hosts or applications read them with other identities, change `acl` in [auth] \
-             or the ACL of the parent",
+            "if hosts or applications use other identities to read new znodes, change `acl` in [auth] or the \
+             parent's ACL",
         ),
         Err(error) => Finding::warning(
             "new znodes",
-            format!("cannot tell who can read them: {error}"),
-            "grant read permission to treekeeper's identity, or configure an identity that has \
-             it in [auth]",
+            format!("cannot determine who can read new znodes: {error}"),
+            "grant read permission to treekeeper's identity, or configure an authorized identity in [auth]",
         ),
     }
 }
@@ -226,8 +223,8 @@ fn of_each(found: &[Restricted]) -> Vec<String> {
             Some((parent, _)) => printable(parent),
         };
         match acl.readers.as_deref() {
-            None => format!("below {place}, anyone can read them"),
-            Some(readers) => format!("below {place}, only {} can read them", some(readers)),
+            None => format!("below {place}, readable by anyone"),
+            Some(readers) => format!("below {place}, readable only by {}", some(readers)),
         }
     };
     found.iter().map(text).collect()
@@ -245,15 +242,14 @@ pub fn quotas(found: Result<Vec<Quota>, ZkError>) -> Finding {
             Finding::warning(
                 "quotas",
                 some(&reported),
-                "a sync that exceeds a hard limit is refused: check with `zkCli.sh listquota \
-                 PATH`",
+                "a sync that exceeds a hard limit is refused; check the quota with `zkCli.sh listquota PATH`",
             )
         }
         Err(error) => Finding::warning(
             "quotas",
             format!("unknown: {error}"),
-            "let treekeeper's identity read /zookeeper/quota, or check with `zkCli.sh listquota \
-             PATH`",
+            "grant treekeeper's identity read permission on /zookeeper/quota, or check with \
+             `zkCli.sh listquota PATH`",
         ),
     }
 }
@@ -264,7 +260,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
         Some(state) if state.generation > 0 && state.lock != ours => Finding::fail(
             "lock style",
             format!(
-                "earlier syncs took {}, but this configuration takes {}",
+                "earlier syncs used {}, but this configuration uses {}",
                 state.lock.locks(),
                 ours.locks()
             ),
@@ -275,7 +271,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
             ),
         ),
         Some(state) if state.generation > 0 => {
-            Finding::ok("lock style", format!("{ours}, like earlier syncs"))
+            Finding::ok("lock style", format!("{ours}, as in earlier syncs"))
         }
         _ => Finding::ok("lock style", ours.to_string()),
     }
@@ -294,7 +290,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
         return Finding::fail(
             "syncers",
             format!("{} was created manually and never expires", some(&by_hand)),
-            "`treekeeper lock show` lists it; if it is no longer needed, remove it with `lock break`",
+            "`treekeeper lock show` lists the entry; if it is no longer needed, remove it with `lock break`",
         );
     }
 
@@ -302,13 +298,13 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
         return Finding::warning(
             "syncers",
             format!(
-                "{} exists: a syncer that takes the {} lock is not excluded by {}",
+                "{} exists: another syncer may be using the {} lock, which does not exclude a sync that \
+                 holds {}",
                 other.directory(),
                 other.into_str(),
                 ours.locks()
             ),
-            "set `lock = \"both\"` while such a syncer is in use, and delete that znode \
-             afterwards",
+            "set `lock = \"both\"` until the other syncer is retired, then delete that syncer's lock znode",
         );
     }
 
@@ -321,7 +317,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
                 "another syncer is active: {}",
                 treekeeper_model::printable(&contender.path)
             ),
-            "`treekeeper lock show` lists them; the lock keeps them from running at the same time",
+            "`treekeeper lock show` lists the syncers; the lock prevents concurrent syncs",
         ),
         None => Finding::ok("syncers", "no other syncer found"),
     }
@@ -368,13 +364,13 @@ mod tests {
     fn state_check_reports_unsynced_invalid_and_incomplete_clusters() {
         insta::assert_snapshot!(line(state(&cluster(None, Observed::Known(StateNode::Absent)))), @"Ok: never synced: the first sync creates the znodes it needs");
         insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), Observed::Known(StateNode::Absent)))), @"Ok: /hosts exists but was never synced by treekeeper: the first sync adopts it");
-        insta::assert_snapshot!(line(state(&cluster(Some("raw"), Observed::Known(StateNode::Absent)))), @"Fail: /hosts holds data that is not a JSON object | if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
+        insta::assert_snapshot!(line(state(&cluster(Some("raw"), Observed::Known(StateNode::Absent)))), @"Fail: /hosts holds data that is not a JSON object | if the znode belongs to another program, set `path` in [hosts] to a different znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
         let unreadable = RecordFault::damaged("/treekeeper/state", "its schema is 9").into();
-        insta::assert_snapshot!(line(state(&cluster(None, unreadable))), @"Fail: cannot read /treekeeper/state: its schema is 9 | use the release that wrote it, or a newer one");
-        insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and manages 0 top-level znodes");
-        insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate it");
+        insta::assert_snapshot!(line(state(&cluster(None, unreadable))), @"Fail: cannot read /treekeeper/state: its schema is 9 | use the treekeeper release that wrote the state, or a newer release");
+        insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and lists 0 top-level znodes");
+        insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate the znode");
         let applying = synced(|state| state.phase = treekeeper_model::cluster::Phase::Applying);
-        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | `treekeeper status` shows how to finish it");
+        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | `treekeeper status` shows how to finish the sync");
     }
 
     #[test]
@@ -386,27 +382,27 @@ mod tests {
         insta::assert_snapshot!(line(open_acls(&found, false)), @"Ok: none");
         found.open = names(&["/a", "/b", "/c", "/d", "/e", "/f", "/g"]);
         insta::assert_snapshot!(line(open_acls(&found, false)), @"Warning: anyone can change /a, /b, /c, /d, /e and 2 more | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs");
-        insta::assert_snapshot!(line(open_acls(&found, true)), @"Warning: anyone can change /a, /b, /c, /d, /e and 2 more | `treekeeper acl harden` closes treekeeper's own znodes, and [[acl.rule]] the managed ones; `treekeeper acl audit` lists every open znode");
+        insta::assert_snapshot!(line(open_acls(&found, true)), @"Warning: anyone can change /a, /b, /c, /d, /e and 2 more | protect treekeeper's own znodes with `treekeeper acl harden`, and managed znodes with [[acl.rule]]; `treekeeper acl audit` lists every open znode");
         found.hidden = names(&["/a"]);
-        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Warning: no permission to read the ACL of /a | grant read permission to treekeeper's identity, or configure an identity that has it in [auth]");
+        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Warning: no permission to read the ACL of /a | grant read permission to treekeeper's identity, or configure an authorized identity in [auth]");
         found.denied = [Right::Set, Right::DeleteIn]
             .map(|right| Denial::of(right, &path("/a")))
             .to_vec();
-        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Fail: ACLs deny setting /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]");
+        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Fail: ACLs deny setting /a, deleting in /a | grant the permission to treekeeper's identity, or configure an authorized identity in [auth]");
         insta::assert_snapshot!(line(quotas(Ok(Vec::new()))), @"Ok: none on managed top-level znodes");
-        insta::assert_snapshot!(line(quotas(Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | let treekeeper's identity read /zookeeper/quota, or check with `zkCli.sh listquota PATH`");
+        insta::assert_snapshot!(line(quotas(Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | grant treekeeper's identity read permission on /zookeeper/quota, or check with `zkCli.sh listquota PATH`");
     }
 
     #[test]
     fn lock_checks_report_style_mismatches_and_manual_locks() {
         let recorded = synced(|_| {});
-        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, like earlier syncs");
-        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock"#);
+        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, as in earlier syncs");
+        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs used the zktools lock, but this configuration uses both locks | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock"#);
         let never = cluster(None, Observed::Known(StateNode::Absent));
         insta::assert_snapshot!(line(lock_style(&never, LockStyle::Kazoo)), @"Ok: kazoo");
         let zktools = LockStyle::Zktools;
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other syncer found");
-        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
+        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: another syncer may be using the kazoo lock, which does not exclude a sync that holds the zktools lock | set `lock = "both"` until the other syncer is retired, then delete that syncer's lock znode"#);
         let contender = |session, data: &str| Contender {
             queue: Queue::Zktools,
             path: "/ZktoolsLocks/,hosts/x".to_owned(),
@@ -418,8 +414,8 @@ mod tests {
                 data_version: 0,
             }),
         };
-        insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is active: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
-        insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was created manually and never expires | `treekeeper lock show` lists it; if it is no longer needed, remove it with `lock break`");
+        insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is active: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists the syncers; the lock prevents concurrent syncs");
+        insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was created manually and never expires | `treekeeper lock show` lists the entry; if it is no longer needed, remove it with `lock break`");
         let ours = contender(Some(1), "{\"by\":\"jim\",\"pid\":4}");
         insta::assert_snapshot!(line(syncers(zktools, &[ours], Vec::new())), @"Ok: no other syncer found");
     }

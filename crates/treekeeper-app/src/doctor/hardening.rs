@@ -41,19 +41,22 @@ pub(super) async fn findings(
             return Ok(vec![Finding::fail(
                 SUBJECT,
                 problem.message(),
-                "`treekeeper acl harden` says more",
+                "run `treekeeper acl harden` for details",
             )]);
         }
     };
 
     let finding = if report.is_hardened() {
-        Finding::ok(SUBJECT, format!("all {} znodes have their ACLs", own.len()))
+        Finding::ok(
+            SUBJECT,
+            format!("all {} znodes have the expected ACLs", own.len()),
+        )
     } else {
         Finding::fail(
             SUBJECT,
-            format!("not as [acl.hardening] says: {}", report.unhardened()),
-            "`treekeeper acl harden` shows the differences, and `treekeeper acl harden --apply` corrects \
-             them",
+            format!("ACLs do not match [acl.hardening]: {}", report.unhardened()),
+            "`treekeeper acl harden` shows the differences; `treekeeper acl harden --apply` corrects the \
+             ACLs",
         )
     };
     let advice = |text: &String| {
@@ -73,16 +76,16 @@ pub(super) async fn findings(
 pub(super) fn not_a_syncer() -> Finding {
     Finding::warning(
         "access",
-        "this identity is not a syncer of this hardened cluster: it cannot sync, or check the hardening",
-        "none for an agent or a reader; otherwise add it to `syncers` in [acl.hardening], and let a \
-         syncer apply that",
+        "this identity is not a syncer of this hardened cluster, so it cannot sync or check the hardening",
+        "no action is needed for an agent or a reader; otherwise add the identity to `syncers` in \
+         [acl.hardening], and apply the change as an existing syncer",
     )
 }
 
 /// Returns the finding that replaces all others about ACLs. It fails if the cluster `is_relying` on them.
 pub(super) fn not_enforced(enforcement: &Enforcement, is_relying: bool) -> Finding {
     let fix =
-        "remove `skipACL` from the servers' configuration, or admit only trusted clients to their network";
+        "remove `skipACL` from the servers' configuration, or restrict network access to trusted clients";
     if is_relying {
         Finding::fail(ENFORCEMENT, enforcement.to_string(), fix)
     } else {
@@ -94,7 +97,7 @@ pub(super) fn not_checked(enforcement: &Enforcement) -> Finding {
     Finding::warning(
         ENFORCEMENT,
         enforcement.to_string(),
-        "none if the servers do not set `skipACL`",
+        "no action is needed unless the servers set `skipACL`",
     )
 }
 
@@ -121,10 +124,10 @@ fn gaps(own: &[OwnZnode]) -> Option<Finding> {
         Finding::warning(
             SUBJECT,
             format!(
-                "/treekeeper is closed, but anyone can read or change {}",
+                "/treekeeper is protected, but anyone can read or change {}",
                 listed(&gaps, NAMED_MAX)
             ),
-            "configure [acl.hardening], and run `treekeeper acl harden --apply`",
+            "configure [acl.hardening], then run `treekeeper acl harden --apply`",
         )
     })
 }

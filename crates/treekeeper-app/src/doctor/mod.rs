@@ -70,7 +70,7 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
     let Some(repository) = repository else {
         let missing = Finding::warning(
             "repository",
-            "not configured: sync, plan and drift detection need a repository",
+            "not configured: sync, plan and drift detection require a repository",
             sentence(&Fix::ConfigureRepository.into(), Command::Sync),
         );
         return (vec![git, missing], Scope::default());
@@ -112,8 +112,8 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",
             format!("{revision:.12} has no tree files (*.zk, *.zkx)"),
-            "set their directory with --path DIR, or `path` in [git]; subdirectories are not \
-             searched",
+            "specify the directory of the tree files with --path DIR, or `path` in [git]; subdirectories are \
+             not searched",
         ),
         Ok((revision, _, _, errors @ 1..)) => Finding::fail(
             "repository",
@@ -121,12 +121,12 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
                 "the tree files of {revision:.12} have {}",
                 counted(errors, "error")
             ),
-            "`treekeeper validate DIR` shows them",
+            "`treekeeper validate DIR` lists the errors",
         ),
         Ok((revision, took, (files, mounts), _)) => Finding::ok(
             "repository",
             format!(
-                "fetched {revision:.12} in {}; it has {}{}",
+                "fetched {revision:.12} in {}; the commit has {}{}",
                 verdict::time(took),
                 counted(files, "tree file"),
                 match mounts {
@@ -153,7 +153,7 @@ fn not_decrypted(desired: Option<DesiredTree>) -> Option<Finding> {
     Some(Finding::warning(
         "repository",
         text,
-        "`treekeeper explain TK1140` says what to check",
+        "`treekeeper explain TK1140` describes how to troubleshoot decryption",
     ))
 }
 

@@ -30,7 +30,7 @@ pub fn git(version: &str) -> Finding {
     match (numbers.next(), numbers.next()) {
         (Some(major), Some(minor)) if (major, minor) < GIT_MIN => Finding::fail(
             "git",
-            format!("{version} lacks options that treekeeper uses"),
+            format!("{version} does not support options that treekeeper requires"),
             format!("install git {}.{} or newer", GIT_MIN.0, GIT_MIN.1),
         ),
         _ => Finding::ok("git", version),
@@ -43,29 +43,32 @@ pub fn server(address: &str, answer: &ServerAnswer, tls: bool, product: Product)
         ServerAnswer::Facts(facts) => facts,
         ServerAnswer::Silent => {
             let fix = if product == Product::Keeper {
-                "allow srvr in keeper_server.four_letter_word_allow_list; the version cannot be queried \
-                 over TLS"
+                "allow srvr in keeper_server.four_letter_word_allow_list; the server version cannot be \
+                 queried over TLS"
             } else if tls {
-                "the version cannot be queried over TLS: run `zkServer.sh version` on the server"
+                "the server version cannot be queried over TLS: run `zkServer.sh version` on the server"
             } else {
-                "add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also \
-                 prints addresses)"
+                "add 4lw.commands.whitelist=srvr to the server's zoo.cfg (if `cons` is also allowed, \
+                 `lock show` prints addresses)"
             };
             let text = format!("{address} does not report its version (srvr)");
             return Finding::warning("server", text, fix);
         }
         ServerAnswer::NotServing => {
-            let text = format!("{address} is running, but is not part of a quorum");
-            return Finding::warning("server", text, "start the missing servers, and check their logs");
+            let text = format!("{address} is running but is not part of a quorum");
+            return Finding::warning("server", text, "start the missing servers and check their logs");
         }
         ServerAnswer::Hanging => {
             let text = format!("{address} accepts connections but does not respond");
-            let fix = "check its log, restart it, or remove it from the connection string (--zookeeper)";
+            let fix = "check the server's log, restart the server, or remove it from the connection string \
+                       (--zookeeper)";
             return Finding::warning("server", text, fix);
         }
         ServerAnswer::Absent => {
-            let text = format!("{address} is unreachable: nothing is listening, or a firewall is in the way");
-            let fix = "start it, or remove it from the connection string (--zookeeper)";
+            let text = format!(
+                "{address} is unreachable: no server is listening, or a firewall blocks the connection"
+            );
+            let fix = "start the server, or remove it from the connection string (--zookeeper)";
             return Finding::warning("server", text, fix);
         }
     };
@@ -93,7 +96,7 @@ enum Fault {
 fn fault(release: &str) -> Option<Fault> {
     if release.contains("memkeeper") {
         return Some(Fault::Known(
-            "it keeps all data in memory and loses it on exit",
+            "this server keeps all data in memory and loses it on exit",
             "use a real server for data that must persist",
         ));
     }
@@ -116,19 +119,19 @@ fn fault(release: &str) -> Option<Fault> {
     let upgrade_9 = "upgrade to 3.9.5 or newer";
     match numbers {
         (3, 9, 3) => Some(Fault::Worse(
-            "it may lose committed transactions (ZOOKEEPER-4925)",
-            "upgrade to 3.9.5 or newer urgently",
+            "this release may lose committed transactions (ZOOKEEPER-4925)",
+            "upgrade to 3.9.5 or newer as soon as possible",
         )),
         (3, 8, 0) => Some(Fault::Known(
-            "its `sync` request may hang, and it has other known bugs",
+            "this release may hang on a `sync` request and has other known bugs",
             upgrade_8,
         )),
         (3, 8, ..6) => Some(Fault::Known(
-            "it has known bugs that are fixed in 3.8.6",
+            "this release has known bugs that are fixed in 3.8.6",
             upgrade_8,
         )),
         (3, 9, ..5) => Some(Fault::Known(
-            "it has known bugs that are fixed in 3.9.5",
+            "this release has known bugs that are fixed in 3.9.5",
             upgrade_9,
         )),
         (..3, ..) | (3, ..8, _) => Some(Fault::Known(
@@ -141,9 +144,9 @@ fn fault(release: &str) -> Option<Fault> {
 
 fn keeper_fault(release: (u32, u32)) -> Option<Fault> {
     let why = if release < (24, 10) {
-        "it mishandles a transaction that an ACL denies, and drops `world:anyone` from ACLs"
+        "this release mishandles transactions that an ACL denies, and drops `world:anyone` from ACLs"
     } else if release < (25, 8) {
-        "it drops `world:anyone` from ACLs"
+        "this release drops `world:anyone` from ACLs"
     } else {
         return None;
     };
@@ -153,7 +156,7 @@ fn keeper_fault(release: (u32, u32)) -> Option<Fault> {
 /// Checks the session timeout.
 pub fn session(took: Duration, requested: Duration, granted: Duration, product: Product) -> Finding {
     let text = format!(
-        "opened in {}, times out after {} s",
+        "opened in {} with a timeout of {} s",
         time(took),
         granted.as_secs_f64()
     );
@@ -162,10 +165,15 @@ pub fn session(took: Duration, requested: Duration, granted: Duration, product: 
             Product::ZooKeeper => "maxSessionTimeout (or tickTime) in zoo.cfg",
             Product::Keeper => "session_timeout_ms in coordination_settings",
         };
-        let fix = format!("raise {setting}: a client that pauses for longer loses its lock");
+        let fix = format!(
+            "raise {setting}: a client that pauses for longer than the session timeout loses its lock"
+        );
         return Finding::warning(
             "session",
-            format!("{text}, although {} s were requested", requested.as_secs_f64()),
+            format!(
+                "{text}, although the requested timeout is {} s",
+                requested.as_secs_f64()
+            ),
             fix,
         );
     }
@@ -178,7 +186,7 @@ pub fn round_trip(median: Duration) -> Finding {
         return Finding::warning(
             "round trip",
             format!("{}: a batched sync needs hundreds of round trips", time(median)),
-            "run treekeeper closer to the servers, and check their load",
+            "run treekeeper closer to the servers, and check the servers' load",
         );
     }
     Finding::ok("round trip", time(median))
@@ -214,7 +222,7 @@ pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
             "the server does not support {}, so reading is slower",
             absent.join(" and ")
         ),
-        "upgrade ZooKeeper: 3.6 and newer support both",
+        "upgrade to ZooKeeper 3.6 or newer",
     )
 }
 
@@ -230,8 +238,8 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Produ
             format!("the server drops requests of {bytes} bytes, the size of the largest transaction"),
             match product {
                 Product::ZooKeeper => {
-                    "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on \
-                     every server"
+                    "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise \
+                     jute.maxbuffer on every server"
                 }
                 Product::Keeper => {
                     "raise max_request_size in coordination_settings, or lower `transaction_bytes` in \
@@ -254,11 +262,10 @@ pub fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
         Some(ahead) if ahead > CLOCK_MAX_MS => Finding::warning(
             "clock",
             format!(
-                "this machine's clock is at least {} s behind the servers",
+                "this machine's clock is at least {} s behind the servers' clocks",
                 ahead / 1_000
             ),
-            "synchronize both with NTP; no decision depends on the clock, but status and \
-             history show wrong times",
+            "synchronize the clocks with NTP; clock skew distorts the times in status and history",
         ),
         _ => Finding::ok("clock", "no znode has a timestamp in the future"),
     }
@@ -276,7 +283,10 @@ pub fn time(duration: Duration) -> String {
 /// Reports our identities as the server sees them, which is how ACLs must name them.
 pub fn identity(identities: Option<Vec<Identity>>) -> Finding {
     let Some(identities) = identities else {
-        return Finding::ok("identity", "unknown: servers report it since ZooKeeper 3.7");
+        return Finding::ok(
+            "identity",
+            "unknown: only ZooKeeper 3.7 and newer report the identity",
+        );
     };
     let named = identities.iter().filter(|it| it.scheme != "ip");
     let named: Vec<String> = named.map(Identity::label).collect();
@@ -316,24 +326,24 @@ mod tests {
                 Product::ZooKeeper,
             ))
         };
-        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): it may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer urgently");
-        insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): its `sync` request may hang, and it has other known bugs | upgrade to 3.8.6 or newer");
-        insta::assert_snapshot!(said("3.8.5-x"), @"Warning: zk1:2181 runs 3.8.5-x (leader): it has known bugs that are fixed in 3.8.6 | upgrade to 3.8.6 or newer");
-        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): it has known bugs that are fixed in 3.9.5 | upgrade to 3.9.5 or newer");
+        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): this release may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer as soon as possible");
+        insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): this release may hang on a `sync` request and has other known bugs | upgrade to 3.8.6 or newer");
+        insta::assert_snapshot!(said("3.8.5-x"), @"Warning: zk1:2181 runs 3.8.5-x (leader): this release has known bugs that are fixed in 3.8.6 | upgrade to 3.8.6 or newer");
+        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): this release has known bugs that are fixed in 3.9.5 | upgrade to 3.9.5 or newer");
         insta::assert_snapshot!(said("3.7.2"), @"Warning: zk1:2181 runs 3.7.2 (leader): this release line is no longer maintained | upgrade to 3.9.5 or newer");
         insta::assert_snapshot!(said("3.8.6"), @"Ok: zk1:2181 runs 3.8.6 (leader)");
         insta::assert_snapshot!(said("3.9.5-y"), @"Ok: zk1:2181 runs 3.9.5-y (leader)");
         insta::assert_snapshot!(said("3.10.0"), @"Ok: zk1:2181 runs 3.10.0 (leader)");
         insta::assert_snapshot!(said("4.0.0"), @"Ok: zk1:2181 runs 4.0.0 (leader)");
         insta::assert_snapshot!(said("what"), @"Ok: zk1:2181 runs what (leader)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false, Product::ZooKeeper)), @"Warning: zk1:2181 does not report its version (srvr) | add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also prints addresses)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false, Product::ZooKeeper)), @"Warning: zk1:2181 is unreachable: nothing is listening, or a firewall is in the way | start it, or remove it from the connection string (--zookeeper)");
-        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true, Product::ZooKeeper)), @"Warning: zk1:2281 does not report its version (srvr) | the version cannot be queried over TLS: run `zkServer.sh version` on the server");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false, Product::ZooKeeper)), @"Warning: zk1:2181 does not report its version (srvr) | add 4lw.commands.whitelist=srvr to the server's zoo.cfg (if `cons` is also allowed, `lock show` prints addresses)");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false, Product::ZooKeeper)), @"Warning: zk1:2181 is unreachable: no server is listening, or a firewall blocks the connection | start the server, or remove it from the connection string (--zookeeper)");
+        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true, Product::ZooKeeper)), @"Warning: zk1:2281 does not report its version (srvr) | the server version cannot be queried over TLS: run `zkServer.sh version` on the server");
     }
 
     #[test]
     fn git_older_than_2_31_fails_the_check() {
-        insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 lacks options that treekeeper uses | install git 2.31 or newer");
+        insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 does not support options that treekeeper requires | install git 2.31 or newer");
         assert_eq!(git("2.31.0").level, Level::Ok);
         assert_eq!(git("2.39.5 (Apple Git-154)").level, Level::Ok);
         assert_eq!(git("3.0").level, Level::Ok);
@@ -342,15 +352,15 @@ mod tests {
     #[test]
     fn timeout_size_and_clock_checks_report_problems() {
         let seconds = Duration::from_secs;
-        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in less than 1 ms, times out after 20 s");
-        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3 s, times out after 4 s, although 20 s were requested | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
+        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in less than 1 ms with a timeout of 20 s");
+        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3 s with a timeout of 4 s, although the requested timeout is 20 s | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer than the session timeout loses its lock");
         insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
-        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check their load");
+        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check the servers' load");
         insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
-        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
-        insta::assert_snapshot!(line(large_requests(524_288, Ok(false), Product::ZooKeeper)), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
+        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade to ZooKeeper 3.6 or newer");
+        insta::assert_snapshot!(line(large_requests(524_288, Ok(false), Product::ZooKeeper)), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise jute.maxbuffer on every server");
         insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed), Product::ZooKeeper)), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
-        insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers | synchronize both with NTP; no decision depends on the clock, but status and history show wrong times");
+        insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers' clocks | synchronize the clocks with NTP; clock skew distorts the times in status and history");
         insta::assert_snapshot!(line(clock(Some(9_000), 10_000)), @"Ok: no znode has a timestamp in the future");
         insta::assert_snapshot!(line(clock(None, 10_000)), @"Ok: no znode has a timestamp in the future");
     }

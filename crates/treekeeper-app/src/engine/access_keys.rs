@@ -61,8 +61,8 @@ pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
         broad += usize::from(glob.prefix().is_root());
         let limit = || {
             format!(
-                "[[acl.rule]] is limited to {ACL_GLOBS_MAX} globs, of which {BROAD_GLOBS_MAX} may begin \
-                 with a wildcard"
+                "[[acl.rule]] is limited to {ACL_GLOBS_MAX} globs, of which at most {BROAD_GLOBS_MAX} may \
+                 begin with a wildcard"
             )
         };
         if globs > ACL_GLOBS_MAX || broad > BROAD_GLOBS_MAX {
@@ -82,7 +82,7 @@ pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
     let rule = |RuleKeys { paths, grant: grants }| {
         if paths.get_ref().is_empty() || !(1..=PRINCIPALS_MAX).contains(&grants.len()) {
             let message = format!(
-                "an [[acl.rule]] needs a glob in `paths`, and 1 to {PRINCIPALS_MAX} principals in `grant`"
+                "an [[acl.rule]] requires a glob in `paths` and 1 to {PRINCIPALS_MAX} principals in `grant`"
             );
             return Err((message, paths.span()));
         }
@@ -103,8 +103,10 @@ pub(super) fn encrypted(
     let section = |EncryptedKeys { files, with, suffix }| {
         patterns += files.get_ref().len();
         if files.get_ref().is_empty() || patterns > PATTERNS_MAX {
-            let message =
-                format!("`files` needs a pattern, and all [[encrypted]] sections may have {PATTERNS_MAX}");
+            let message = format!(
+                "`files` requires at least one pattern; the limit is {PATTERNS_MAX} patterns across all \
+                 [[encrypted]] sections"
+            );
             return Err((message, files.span()));
         }
         if with.get_ref().is_empty() {
@@ -114,10 +116,7 @@ pub(super) fn encrypted(
             ));
         }
         if let Some(suffix) = suffix.as_ref().filter(|it| it.get_ref().contains('/')) {
-            return Err((
-                "`suffix` is the end of a file's name, and cannot have a slash".to_owned(),
-                suffix.span(),
-            ));
+            return Err(("`suffix` must not contain a slash".to_owned(), suffix.span()));
         }
 
         let pattern = |text: &Spanned<String>| {

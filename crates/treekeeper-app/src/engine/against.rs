@@ -130,11 +130,11 @@ impl Shell for Offline<'_> {
     }
 
     fn read_indexes(&mut self, _: IndexQuery) -> Pending<'_, Indexes> {
-        needs_server("ask Solr")
+        needs_server("query Solr")
     }
 
     fn read_baseline(&mut self, _: Vec<Probe>) -> Pending<'_, Baseline> {
-        needs_server("ask Solr")
+        needs_server("query Solr")
     }
 
     fn survey(&mut self, _: Scope) -> Pending<'_, Survey> {
@@ -188,18 +188,18 @@ fn answer<'a, T: 'a>(result: Result<T, Failure>) -> Pending<'a, T> {
 
 fn needs_server<'a, T: 'a>(action: &str) -> Pending<'a, T> {
     answer(Err(Failure::new(format!(
-        "a snapshot can only be used to plan, not to {action}"
+        "a snapshot can be used only to plan, not to {action}"
     ))))
 }
 
 fn not_in_snapshot(lacking: &ZnodePath) -> Failure {
     let shown = treekeeper_model::printable(lacking.as_str()).into_owned();
     Failure::new(format!(
-        "{shown} exists and the commit defines it, but the snapshot does not contain it"
+        "{shown} exists in the cluster and in the commit but is missing from the snapshot"
     ))
     .with_code(Code::SNAPSHOT_LACKS)
     .with_hint(phrase!(
-        "create a snapshot that does: `treekeeper export --snapshot FILE {}`",
+        "create a snapshot that includes the znode: `treekeeper export --snapshot FILE {}`",
         lacking.as_str()
     ))
 }

@@ -24,7 +24,10 @@ pub(super) struct AllowKeys {
 pub(super) fn allowances(entries: &[Spanned<AllowKeys>]) -> Result<Vec<Allowance>, (String, Range<usize>)> {
     if let Some(surplus) = entries.get(ENTRIES_MAX) {
         return Err((
-            format!("more than {ENTRIES_MAX} [[allow]] entries; delete those that every cluster has had"),
+            format!(
+                "too many [[allow]] entries (the limit is {ENTRIES_MAX}); delete the entries that every \
+                 cluster has already deployed"
+            ),
             surplus.span(),
         ));
     }
@@ -50,7 +53,9 @@ impl AllowKeys {
             .flatten()
             .chain([&reason]);
         if texts.map(|text| text.chars().count()).max() > Some(TEXT_CHARACTERS_MAX) {
-            return Err(format!("a value has more than {TEXT_CHARACTERS_MAX} characters"));
+            return Err(format!(
+                "a value exceeds the limit of {TEXT_CHARACTERS_MAX} characters"
+            ));
         }
 
         let allowed = match (&self.reindex, &self.prune, self.delete, &self.under) {
@@ -63,7 +68,7 @@ impl AllowKeys {
                 count,
                 under: subtree("under", under)?,
             },
-            _ => return Err("set exactly one of `reindex`, `prune`, and `delete` with `under`".to_owned()),
+            _ => return Err("set exactly one of `reindex`, `prune` or `delete` (with `under`)".to_owned()),
         };
         Ok(Allowance {
             allowed,
@@ -74,7 +79,7 @@ impl AllowKeys {
 }
 
 fn subtree(key: &str, text: &str) -> Result<ZnodePath, String> {
-    let path = ZnodePath::parse(text).map_err(|fault| format!("`{key}` is not a path: {fault}"))?;
+    let path = ZnodePath::parse(text).map_err(|fault| format!("`{key}` is not a valid path: {fault}"))?;
     if path.is_root() {
         return Err(format!("`{key}` must be a znode below the root"));
     }

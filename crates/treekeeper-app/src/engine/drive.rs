@@ -300,7 +300,7 @@ impl Driver<'_> {
     fn solr(&mut self) -> Result<&Solr, Failure> {
         self.solr
             .as_ref()
-            .ok_or_else(|| Failure::new("the machine configuration has no [solr]"))
+            .ok_or_else(|| Failure::new("the machine configuration has no [solr] section"))
     }
 
     fn git(&mut self) -> Result<&mut GitThread, Failure> {

@@ -75,7 +75,7 @@ impl GitThread {
             let _ = answer.send(task(source));
         });
 
-        let died = || Failure::new("the thread that runs git has died");
+        let died = || Failure::new("the git thread exited unexpectedly");
         let thread = self.tasks.as_ref().ok_or_else(died)?;
         thread.send(task).map_err(|_| died())?;
         answered.await.map_err(|_| died())?

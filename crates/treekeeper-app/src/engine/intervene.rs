@@ -56,7 +56,7 @@ async fn perform(session: &Session, request: Request) -> Answer {
             tokio::time::sleep(span).await;
             Answer::Nothing
         }
-        Request::Reopen(_) => Answer::Failed(Failure::new("the session is lost")),
+        Request::Reopen(_) => Answer::Failed(Failure::new("the ZooKeeper session was lost")),
         Request::Done(_) => unreachable!("the loops end before"),
     }
 }

@@ -45,6 +45,7 @@ fn too_large(bytes: usize) -> Failure {
     ))
     .with_code(Code::REQUEST_DROPPED)
     .with_hint(
-        "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server",
+        "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise jute.maxbuffer on every \
+         server",
     )
 }

@@ -149,7 +149,7 @@ impl SettingsFault {
              [[encrypted]], [[collection]], [[allow]], [ownership], `on_drift` and `delete.protect`; other \
              keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
         } else {
-            "correct the repository file, and check it with `treekeeper validate`"
+            "correct the repository file, then check the file with `treekeeper validate`"
         }
     }
 
@@ -169,11 +169,11 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     // These errors concern the whole file, so they have no position.
     let whole = |message: &str| SettingsFault::new(message, None);
     if file.bytes.len() > BYTES_MAX {
-        return Err(whole(&format!("it has more than {BYTES_MAX} bytes")));
+        return Err(whole(&format!("the file exceeds the limit of {BYTES_MAX} bytes")));
     }
     // Normalize the encoding and the line endings.
     let file = &file.readable();
-    let text = std::str::from_utf8(&file.bytes).map_err(|_| whole("it is not UTF-8"))?;
+    let text = std::str::from_utf8(&file.bytes).map_err(|_| whole("the file is not UTF-8"))?;
     let settings: Settings = toml::from_str(text)
         .map_err(|error| SettingsFault::new(&error.message().replace('\n', "; "), error.span()))?;
 
@@ -185,7 +185,9 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
 
     if settings.mount.len() > MOUNTS_MAX {
         let mounts = settings.mount.len();
-        return Err(whole(&format!("{mounts} mounts; the limit is {MOUNTS_MAX}")));
+        return Err(whole(&format!(
+            "too many mounts ({mounts}); the limit is {MOUNTS_MAX}"
+        )));
     }
     let declared = |mount: Spanned<Mount>| {
         let start = mount.span().start;
@@ -290,11 +292,13 @@ pub fn globs(texts: &[String]) -> Result<Vec<Glob>, String> {
 fn check_size(lengths: impl ExactSizeIterator<Item = usize>) -> Result<(), String> {
     let globs = lengths.len();
     if globs > GLOBS_MAX {
-        return Err(format!("{globs} globs in `protect`; the limit is {GLOBS_MAX}"));
+        return Err(format!(
+            "too many globs in `protect` ({globs}); the limit is {GLOBS_MAX}"
+        ));
     }
     match lengths.sum::<usize>() {
         bytes if bytes > LIST_BYTES_MAX => Err(format!(
-            "the globs in `protect` have {bytes} bytes; the limit is {LIST_BYTES_MAX}"
+            "the globs in `protect` total {bytes} bytes; the limit is {LIST_BYTES_MAX}"
         )),
         _ => Ok(()),
     }
@@ -336,13 +340,13 @@ mod tests {
         insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected one of `on_drift`, `delete`, `mount`, `validate`, `collection`, `ownership`, `acl`, `allow`, `encrypted`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = []\nznodes_max = 9\n"), @"treekeeper.toml:3 in commit cccccccccccc: unknown field `znodes_max`, expected `protect`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['roles']\n"), @r#"treekeeper.toml:2 in commit cccccccccccc: "roles" in `protect`: a glob must begin with a slash, such as /roles/**"#);
-        insta::assert_snapshot!(read(b"[delete]\nprotect = ['/a\xff']\n"), @"treekeeper.toml in commit cccccccccccc: it is not UTF-8");
+        insta::assert_snapshot!(read(b"[delete]\nprotect = ['/a\xff']\n"), @"treekeeper.toml in commit cccccccccccc: the file is not UTF-8");
         let many = format!("[delete]\nprotect = [{}]\n", "'/a',".repeat(101));
-        insta::assert_snapshot!(read(many.as_bytes()), @"treekeeper.toml in commit cccccccccccc: 101 globs in `protect`; the limit is 100");
+        insta::assert_snapshot!(read(many.as_bytes()), @"treekeeper.toml in commit cccccccccccc: too many globs in `protect` (101); the limit is 100");
         let long = format!(
             "[delete]\nprotect = [{}]\n",
             format!("'/{}',", "a".repeat(900)).repeat(20)
         );
-        insta::assert_snapshot!(read(long.as_bytes()), @"treekeeper.toml in commit cccccccccccc: the globs in `protect` have 18020 bytes; the limit is 16384");
+        insta::assert_snapshot!(read(long.as_bytes()), @"treekeeper.toml in commit cccccccccccc: the globs in `protect` total 18020 bytes; the limit is 16384");
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn rules(
 ) -> Result<Vec<Rule>, (String, Range<usize>)> {
     if let Some(extra) = keys.get(RULES_MAX) {
         return Err((
-            format!("more than {RULES_MAX} [[validate]] rules"),
+            format!("too many [[validate]] rules; the limit is {RULES_MAX}"),
             extra.paths.span(),
         ));
     }
@@ -57,7 +57,7 @@ pub(super) fn rules(
         }
         if let Some(extra) = exclude.get(EXCLUDED_MAX) {
             return Err((
-                format!("more than {EXCLUDED_MAX} globs in `exclude`"),
+                format!("too many globs in `exclude`; the limit is {EXCLUDED_MAX}"),
                 extra.span(),
             ));
         }

@@ -89,7 +89,9 @@ pub fn regular_file(
     Ok(match entries.find(|entry| entry.name == path.as_bytes()) {
         None => Err("is not a file in the repository".to_owned()),
         Some(entry) if !entry.is_file() => Err("is not a regular file".to_owned()),
-        Some(entry) if entry.bytes > Some(bytes_max) => Err(format!("has more than {bytes_max} bytes")),
+        Some(entry) if entry.bytes > Some(bytes_max) => {
+            Err(format!("exceeds the limit of {bytes_max} bytes"))
+        }
         Some(entry) => Ok(SourceFile {
             name: path.to_owned(),
             bytes: read_data(vec![entry], files)?.pop().unwrap_or_default().to_vec(),

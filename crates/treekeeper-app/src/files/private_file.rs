@@ -42,7 +42,7 @@ impl NewFile {
         let Some(name) = target.file_name() else {
             return Err(std::io::Error::new(
                 std::io::ErrorKind::InvalidInput,
-                "it is a directory",
+                "the path is a directory",
             ));
         };
         let mut hidden = std::ffi::OsString::from(format!(".{mark}."));

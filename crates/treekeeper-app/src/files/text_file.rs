@@ -13,7 +13,7 @@ pub(crate) fn read_clean(path: &Path) -> io::Result<String> {
 /// Returns the text of `bytes` without a byte order mark, with LF line endings.
 pub(crate) fn clean_text(bytes: &[u8]) -> io::Result<String> {
     String::from_utf8(clean(bytes).into_owned())
-        .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8"))
+        .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8"))
 }
 
 #[cfg(test)]

@@ -64,7 +64,11 @@ impl Mirror {
                     line: 1,
                 })
             };
-            changed().ok_or_else(|| mirror.damaged(format!("no commit changed a file of {revision}")))
+            changed().ok_or_else(|| {
+                mirror.damaged(format!(
+                    "cannot find the commit that last changed a file in {revision}"
+                ))
+            })
         })
     }
 

@@ -136,20 +136,22 @@ pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
     if mentions("Host key verification failed") {
         "connect once with ssh as this user, and verify the host key before you accept it".to_owned()
     } else if is_local(detail, UNWRITABLE) {
-        format!("let this user write to the mirror, or {MOVE_MIRROR}")
+        format!("grant this user write permission on the mirror, or {MOVE_MIRROR}")
     } else if is_refused_credential(detail) {
-        format!("renew the git credential of this user, and check it: git ls-remote {url}")
+        format!("renew this user's git credential, then test access with `git ls-remote {url}`")
     } else if mentions("dubious ownership") {
         // Git names the directory that it means, quoted for a shell: `.git` where there is a work tree.
         let named = detail.split_once("safe.directory ").map(|(_, rest)| rest);
         let directory = named.and_then(|rest| rest.split("; ").next()).unwrap_or(url);
-        format!("if you trust its owner: git config --global --add safe.directory {directory}")
+        format!(
+            "if you trust the repository's owner, run `git config --global --add safe.directory {directory}`"
+        )
     } else if mentions("fsck error") || mentions("fsckObjects") {
-        "find the bad object with git fsck --strict; fetch.fsck.* in the git configuration \
-         allows known ones"
+        "find the invalid object with `git fsck --strict`; to accept known problems, set fetch.fsck.* in the \
+         git configuration"
             .to_owned()
     } else {
-        format!("check that git can reach it as this user: git ls-remote {url}")
+        format!("check that git can reach the repository as this user: `git ls-remote {url}`")
     }
 }
 
@@ -192,7 +194,7 @@ mod tests {
                       Could not read from remote repository";
         assert_eq!(
             fetch_hint("/srv/a b", detail),
-            "if you trust its owner: git config --global --add safe.directory '/srv/a b/.git'"
+            "if you trust the repository's owner, run `git config --global --add safe.directory '/srv/a b/.git'`"
         );
     }
 }

@@ -44,22 +44,22 @@ pub enum HeadKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum Limit {
     /// Wall-clock time.
-    #[strum(to_string = "its running time")]
+    #[strum(to_string = "the running time")]
     Wall,
     /// Time without output.
-    #[strum(to_string = "its idle time")]
+    #[strum(to_string = "the idle time")]
     Idle,
     /// Processor time.
-    #[strum(to_string = "its CPU time")]
+    #[strum(to_string = "the CPU time")]
     Cpu,
     /// Memory.
-    #[strum(to_string = "its memory")]
+    #[strum(to_string = "the memory usage")]
     AddressSpace,
     /// The size of a file that the process writes.
-    #[strum(to_string = "the size of a file that it wrote")]
+    #[strum(to_string = "the size of an output file")]
     FileSize,
     /// The size of the output: the process printed more than the request can produce.
-    #[strum(to_string = "its output")]
+    #[strum(to_string = "the output size")]
     Output,
 }
 
@@ -78,13 +78,13 @@ pub enum GitError {
         reason: String,
     },
     /// The name of a branch or revision is not valid in git.
-    #[error("\"{name}\" is not a branch, tag or commit id")]
+    #[error("\"{name}\" is not a valid branch name, tag name or commit id")]
     NameRefused {
         /// As given, escaped.
         name: String,
     },
     /// The configured directory is not a valid path inside the repository.
-    #[error("the directory in the repository \"{path}\" is not a relative path without `..`")]
+    #[error("invalid directory \"{path}\" in the repository: expected a relative path without `..`")]
     PathRefused {
         /// As given, escaped.
         path: String,
@@ -106,9 +106,9 @@ pub enum GitError {
     },
     /// The mirror stayed locked by another process.
     #[error(
-        "cannot lock the mirror {} within {waited:?}: {} is using it",
+        "cannot lock the mirror {} within {waited:?}: the lock is held by {}",
         shown(path),
-        holder.as_deref().unwrap_or("another git or treekeeper")
+        holder.as_deref().unwrap_or("another git or treekeeper process")
     )]
     MirrorBusy {
         path: PathBuf,
@@ -150,19 +150,19 @@ pub enum GitError {
         url: String,
     },
     /// The remote is a shallow clone: it lacks the history that says which commit is newer.
-    #[error("{url} is a shallow clone, which lacks the history of its commits")]
+    #[error("{url} is a shallow clone, so its commit history is incomplete")]
     RemoteShallow {
         /// Masked.
         url: String,
     },
     /// The remote is a partial clone: git does not fetch the objects that it lacks on behalf of another repository.
-    #[error("{url} is a partial clone, which lacks the files of some commits")]
+    #[error("{url} is a partial clone, so the files of some commits are missing")]
     RemotePartial {
         /// Masked.
         url: String,
     },
     /// The local disk is full.
-    #[error("the disk with the mirror {} is full: {detail}", shown(path))]
+    #[error("the disk that holds the mirror {} is full: {detail}", shown(path))]
     DiskFull {
         path: PathBuf,
         /// Git's last lines of output.
@@ -178,7 +178,7 @@ pub enum GitError {
         allowed: String,
     },
     /// A quick fetch was stopped by its time limit, which no setting raises.
-    #[error("a quick fetch was stopped: its running time exceeded the limit of {} s", allowed.as_secs())]
+    #[error("a quick fetch timed out after {} s", allowed.as_secs())]
     QuickFetchTimedOut { allowed: Duration },
     /// The mirror lacks a required object, or has a damaged one.
     #[error("the mirror {} is damaged: {detail}", shown(path))]
@@ -274,7 +274,7 @@ pub enum GitError {
         path: String,
     },
     /// A tree file is too large; it was not read.
-    #[error("{path} has {bytes} bytes; the limit is {bytes_max}")]
+    #[error("{path} is {bytes} bytes; the limit is {bytes_max}")]
     FileTooLarge {
         path: String,
         bytes: u64,
@@ -341,15 +341,17 @@ impl GitError {
             GitError::GitMissing => "install git, or add its directory to PATH".to_owned(),
             // Expressions are never passed to git; the user's own git can resolve them.
             GitError::NameRefused { name } if name.contains(['~', '^']) => {
-                "pass a commit id, which `git rev-parse` prints for such an expression; \
-                 `rollback` also accepts a number of deployments"
+                "resolve the expression with `git rev-parse`, and pass the commit id; `rollback` also \
+                 accepts a number of deployments"
                     .to_owned()
             }
             GitError::MirrorOccupied { path } => {
                 let path = shown(path);
                 format!("choose another directory with --tree-directory, or move {path} elsewhere")
             }
-            GitError::MirrorIo { .. } => format!("let this user write there, or {MOVE_MIRROR}"),
+            GitError::MirrorIo { .. } => {
+                format!("grant this user write permission on the directory, or {MOVE_MIRROR}")
+            }
             GitError::MirrorBusy { path, .. } => {
                 format!(
                     "find the process with `fuser {}`",
@@ -358,8 +360,8 @@ impl GitError {
             }
             GitError::LimitExceeded {
                 limit: Limit::Idle, ..
-            } => "the remote sent nothing in that time; check that git can reach it as this \
-                 user: `git ls-remote URL`"
+            } => "the remote sent no data before the timeout; check that git can reach the remote as this \
+                  user: `git ls-remote URL`"
                 .to_owned(),
             GitError::LimitExceeded { limit, .. } => {
                 let setting = limit.setting()?;
@@ -371,21 +373,21 @@ impl GitError {
             GitError::MirrorDamaged { path, .. } => {
                 let path = shown(path);
                 format!(
-                    "check the disk, or {MOVE_MIRROR}; it is safe to delete: `rm -r {}`",
+                    "check the disk, or {MOVE_MIRROR}; the damaged mirror is safe to delete: `rm -r {}`",
                     shell_word(&path)
                 )
             }
             GitError::RepositoryEmpty { .. } => {
-                "commit the files, and push them if this is a remote repository".to_owned()
+                "commit the files; if the repository is remote, also push the commit".to_owned()
             }
             GitError::NoDefaultBranch {
                 kind: HeadKind::Detached,
                 ..
-            } => "give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, \
-                  or choose a branch with `--branch`"
+            } => "run `plan` or `sync` with `--revision HEAD` to use the checked-out commit, or choose a \
+                  branch with `--branch`"
                 .to_owned(),
             GitError::BranchMissing { branch, .. } => format!(
-                "correct `--branch`; a local clone gets the branch with `git fetch origin {}`",
+                "correct `--branch`; in a local clone, fetch the branch with `git fetch origin {}`",
                 shell_word(&format!("{branch}:{branch}"))
             ),
             GitError::NoDefaultBranch { .. } => {
@@ -403,7 +405,9 @@ impl GitError {
                 "set the directory of the tree files with --path".to_owned()
             }
             GitError::NoTreeFiles { .. } => {
-                "pass their directory; tree files end in .zk or .zkx, in lower case".to_owned()
+                "pass the directory that contains the tree files; file names must end in .zk or .zkx \
+                 (lowercase)"
+                    .to_owned()
             }
             GitError::NotAFile {
                 path,
@@ -423,7 +427,7 @@ impl GitError {
             }
             GitError::QuickFetchTimedOut { allowed } => {
                 return Some(phrase!(
-                    "this fetch gets only {} seconds; if the repository is large or slow, run \
+                    "this fetch is limited to {} seconds; if the repository is large or slow, run \
                      `treekeeper plan` first",
                     allowed.as_secs()
                 ));
@@ -454,19 +458,20 @@ impl GitError {
         Some(match self {
             GitError::FetchFailed { url, detail, .. } => fetch_hint(url, detail),
             GitError::RepositoryMissing { .. } => {
-                "check the path in --url, or url in [git]; a relative path starts at the \
+                "check the repository path (--url, or url in [git]); a relative path is resolved from the \
                  working directory"
                     .to_owned()
             }
             GitError::RemoteShallow { url } => format!(
-                "fetch its history with `git -C {} fetch --unshallow`; in CI, set `fetch-depth: 0` \
+                "fetch the full history with `git -C {} fetch --unshallow`; in CI, set `fetch-depth: 0` \
                  (actions/checkout) or `GIT_DEPTH: 0` (GitLab)",
                 shell_word(url.trim_start_matches("file://"))
             ),
-            GitError::RemotePartial { .. } => "clone it without a filter; or, if you trust its \
-                                               configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches \
-                                               the missing files"
-                .to_owned(),
+            GitError::RemotePartial { .. } => {
+                "clone the repository without a filter; if you trust the clone's configuration, you can \
+                 instead set GIT_NO_LAZY_FETCH=0 to let git fetch the missing files"
+                    .to_owned()
+            }
             GitError::DiskFull { path, .. } => format!(
                 "free some space (`df -h {}`), or {MOVE_MIRROR}",
                 path.parent().map(shown).unwrap_or_default()

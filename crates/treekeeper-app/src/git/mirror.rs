@@ -324,7 +324,12 @@ impl Mirror {
 
         // A branch always names a commit: git accepts nothing else.
         let tip = Revision::parse(id);
-        let tip = tip.ok_or_else(|| self.damaged(format!("branch {} is at {id}", escape(branch))))?;
+        let tip = tip.ok_or_else(|| {
+            self.damaged(format!(
+                "branch {} points to the invalid commit id {id}",
+                escape(branch)
+            ))
+        })?;
         self.note_tip(&tip);
         Ok(tip)
     }

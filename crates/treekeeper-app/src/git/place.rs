@@ -158,13 +158,13 @@ impl MirrorLocation {
     /// alternates.
     pub(crate) fn flaw(&self) -> Option<String> {
         if !self.has_own_config() {
-            return Some("its configuration was modified".to_owned());
+            return Some("the configuration file was modified".to_owned());
         }
         let other_client = ["shallow", "objects/info/alternates", "info/grafts"];
         let found = other_client
             .into_iter()
             .find(|name| self.mirror.join(name).exists());
-        found.map(|name| format!("it has a file {name}"))
+        found.map(|name| format!("unexpected file {name}"))
     }
 
     /// Removes the leftovers of a killed treekeeper or git (partial and old mirrors, lock files and partial packs), and

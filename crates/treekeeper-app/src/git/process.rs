@@ -312,7 +312,7 @@ impl Runner {
             Limit::Wall => Some(format!("{:.1} s", started.elapsed().as_secs_f64())),
             _ => self.allowed(limit),
         };
-        let allowed = allowed.unwrap_or_else(|| "the requested data".to_owned());
+        let allowed = allowed.unwrap_or_else(|| "the expected size".to_owned());
         GitError::LimitExceeded {
             action,
             limit,

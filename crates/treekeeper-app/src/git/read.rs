@@ -179,7 +179,7 @@ impl Mirror {
             .chain([tree]);
         let output = self.git(arguments, Input::Empty)?;
         parse_listing(&output, sizes)
-            .map_err(|line| self.damaged(format!("can't read the entry {}", escape_bytes(line))))
+            .map_err(|line| self.damaged(format!("cannot read the entry {}", escape_bytes(line))))
     }
 
     /// Selects the tree files, with their names, and checks the limits.

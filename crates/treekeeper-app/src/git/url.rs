@@ -16,8 +16,8 @@ use super::text::escape;
 const ALLOWED: &str = "use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path";
 /// Why a path with one of these characters is refused: the text before an `@` may be a password with a slash in it, and
 /// a query may hold a token. The whole path is an argument of git, which every user can read.
-const NOT_IN_A_PATH: &str = "its path contains @, ? or #, which could hide a password or a token (write \
-                             %40, %3F or %23 in a path, and %2F for a slash in a password)";
+const NOT_IN_A_PATH: &str = "the path contains @, ? or #, which could hide a password or a token (write %40, \
+                             %3F or %23 in a path, and %2F for a slash in a password)";
 /// The longest name of a user on common systems; tokens are longer.
 const USER_BYTES_MAX: usize = 32;
 /// The prefixes of the well-known forges' tokens.
@@ -64,16 +64,18 @@ impl GitUrl {
             reason: format!("{reason}; {ALLOWED}"),
         };
         if text.is_empty() {
-            return Err(refuse("it is empty"));
+            return Err(refuse("the URL is empty"));
         }
         if text.starts_with('-') {
-            return Err(refuse("it starts with a hyphen"));
+            return Err(refuse("the URL starts with a hyphen"));
         }
         if text.chars().any(char::is_control) {
-            return Err(refuse("it contains control characters"));
+            return Err(refuse("the URL contains control characters"));
         }
         if is_remote_helper(text) {
-            return Err(refuse("remote helpers (NAME::ADDRESS) could run any program"));
+            return Err(refuse(
+                "remote helpers (NAME::ADDRESS) are not allowed, because they can run any program",
+            ));
         }
 
         match text.split_once("://") {
@@ -129,18 +131,20 @@ fn with_scheme(scheme: &str, rest: &str, refuse: impl Fn(&str) -> GitError) -> R
         "https" => https(rest, refuse),
         "file" if rest.starts_with('/') => local(rest, refuse),
         "file" => Err(refuse(
-            "file:// needs an absolute path, as in file:///srv/trees.git",
+            "file:// requires an absolute path, as in file:///srv/trees.git",
         )),
         "http" | "git" => Err(refuse(&format!(
-            "{scheme}:// lets anyone on the network change the tree"
+            "{scheme}:// is not allowed, because anyone on the network could change the tree"
         ))),
-        _ => Err(refuse("its scheme is not supported")),
+        _ => Err(refuse("unsupported scheme")),
     }
 }
 
 /// Parses the part of a URL after `ssh://`.
 fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
+    let (authority, path) = rest
+        .split_once('/')
+        .ok_or_else(|| refuse("the URL has no path"))?;
     let (user, host) = split_user(authority);
     if user.is_some_and(|user| user.contains(':')) {
         return Err(refuse("an ssh URL cannot contain a password"));
@@ -150,11 +154,11 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
         return Err(refuse(NOT_IN_A_PATH));
     }
     if !user.is_none_or(is_name) || !is_host_and_port(host) || path.is_empty() || path.starts_with('-') {
-        return Err(refuse("it is not ssh://[USER@]HOST[:PORT]/PATH"));
+        return Err(refuse("expected ssh://[USER@]HOST[:PORT]/PATH"));
     }
     if user.is_some_and(looks_like_token) {
         return Err(refuse(
-            "its user name looks like a token, which ssh would expose to other local users",
+            "the user name appears to be a token, which ssh would expose to other local users",
         ));
     }
 
@@ -171,7 +175,7 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
 fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
     let (user, host) = split_user(authority);
     if SCHEMES.contains(&host.to_ascii_lowercase().as_str()) {
-        return Err(refuse("its scheme is not followed by ://"));
+        return Err(refuse("the scheme is not followed by ://"));
     }
     // In `user:password@host`, the split at the first colon leaves the `@` in the path.
     if path.contains('@') {
@@ -181,11 +185,11 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
         return Err(refuse(NOT_IN_A_PATH));
     }
     if !user.is_none_or(is_name) || !is_name(host) || path.is_empty() || path.starts_with('-') {
-        return Err(refuse("it is not [USER@]HOST:PATH"));
+        return Err(refuse("expected [USER@]HOST:PATH"));
     }
     if user.is_some_and(looks_like_token) {
         return Err(refuse(
-            "its user name looks like a token, which ssh would expose to other local users",
+            "the user name appears to be a token, which ssh would expose to other local users",
         ));
     }
 
@@ -200,18 +204,20 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
 
 /// Parses the part of a URL after `https://`, and keeps its credentials out of git's argument.
 fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
+    let (authority, path) = rest
+        .split_once('/')
+        .ok_or_else(|| refuse("the URL has no path"))?;
     let (userinfo, host) = split_user(authority);
     if holds_more_than_a_path(path) {
         return Err(refuse(NOT_IN_A_PATH));
     }
     if !is_host_and_port(host) || path.is_empty() || rest.chars().any(char::is_whitespace) {
-        return Err(refuse("it is not https://HOST[:PORT]/PATH"));
+        return Err(refuse("expected https://HOST[:PORT]/PATH"));
     }
 
     let userinfo = match userinfo.map(percent_decoded) {
         Some(Some(userinfo)) if !userinfo.chars().any(char::is_control) => Some(userinfo),
-        Some(_) => return Err(refuse("its user or password is not valid percent-encoding")),
+        Some(_) => return Err(refuse("the user name or password has invalid percent-encoding")),
         None => None,
     };
     // A token needs no password; asked for one, git would show the token to the program that it asks.

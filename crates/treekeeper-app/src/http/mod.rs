@@ -142,8 +142,11 @@ impl Client {
 
         let mut needs_tls = address.is_encrypted();
         if let Some((name, url)) = proxy_for(address) {
-            let wrong =
-                |_| HttpError::Setup(format!("the environment variable {name} is not a proxy address"));
+            let wrong = |_| {
+                HttpError::Setup(format!(
+                    "the environment variable {name} is not a valid proxy address"
+                ))
+            };
             let exceptions =
                 variable(&["no_proxy", "NO_PROXY"]).and_then(|(_, list)| NoProxy::from_string(&list));
             builder = builder.proxy(Proxy::all(&url).map_err(wrong)?.no_proxy(exceptions));

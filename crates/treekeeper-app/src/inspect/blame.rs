@@ -391,7 +391,7 @@ fn no_such_property(
     let key_shown = printable(key);
     if live.is_none_or(|live| live.get(key).is_none()) {
         return Err(Problem::error(format!(
-            "{path_shown} has no property {key_shown}, either in the files or live"
+            "{path_shown} has no property {key_shown} in the files or in the live tree"
         ))
         .with_code(Code::NO_PROPERTY)
         .with_remedy(Inspect::Properties(path.as_str().to_owned())));

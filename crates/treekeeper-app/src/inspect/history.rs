@@ -109,7 +109,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
     let (recorded, _) = recorded(session).await?;
     let mut chosen = choose(&recorded, number).ok_or_else(|| {
         Problem::absent(format!(
-            "deployment {number} is not in the history, or cannot be read"
+            "deployment {number} is not in the history or cannot be read"
         ))
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)

@@ -77,7 +77,10 @@ impl Inventory {
                 let election = root.join("collections").join(&live.name).join("leader_elect");
                 let had_core = live.serves_every_shard() || session.stat(election.as_str()).await?.is_some();
                 if let Some(targets) = aliases.get(&live.name).filter(|targets| **targets != live.name) {
-                    let warning = format!("{} is also an alias, so its requests go to {targets}", live.name);
+                    let warning = format!(
+                        "{} is also an alias, so requests for that name are routed to {targets}",
+                        live.name
+                    );
                     inventory.report.warnings.push(printable(&warning).into_owned());
                 }
                 rows.push(CollectionRow::live(

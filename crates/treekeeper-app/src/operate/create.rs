@@ -40,7 +40,7 @@ impl Creation<'_> {
         let cores: usize = self.wanted.iter().map(|it| it.shards * it.replicas()).sum();
         if cores > CORES_MAX {
             return Err(Problem::refused(format!(
-                "this would create {cores} cores; the limit is {CORES_MAX}"
+                "the command would create {cores} cores; the limit is {CORES_MAX}"
             ))
             .with_hint("declare fewer collections at a time, or create them in Solr"));
         }
@@ -50,21 +50,22 @@ impl Creation<'_> {
         } = Inventory::read(session, &self.wanted).await?;
         if let Some((wanted, _)) = missing.iter().find(|(_, configset)| configset.is_none()) {
             return Err(Problem::refused(format!(
-                "{} needs the configset {}, which is not in ZooKeeper",
+                "{} requires the configset {}, which is not in ZooKeeper",
                 wanted.name, wanted.configset
             )));
         }
         let nodes = live_nodes.len().max(self.solr.urls.len());
         if self.is_minimal && nodes > 1 {
             return Err(Problem::refused(format!(
-                "--minimal is for a single Solr node, and this cluster has {nodes}"
+                "--minimal requires a single Solr node, but this cluster has {nodes}"
             )));
         }
         let crowded = self.wanted.iter().filter(|it| it.replicas() > nodes);
         let mut warnings: Vec<String> = crowded
             .map(|it| {
                 format!(
-                    "replicas of {} must share a node: each shard has {}, and Solr has {}",
+                    "replicas of {} will share a node: the replica count per shard is {}, but Solr has only \
+                     {}",
                     it.name,
                     it.replicas(),
                     counted(nodes, "node")
@@ -86,8 +87,8 @@ impl Creation<'_> {
                 .iter()
                 .find(|entry| entry.state == ActionState::Succeeded && entry.request.starts_with(&request))?;
             Some(format!(
-                "{name} was created before, at {}; the new one will be empty, so unless it was deleted on \
-                 purpose, first look for its old index on every node",
+                "{name} existed before (created at {}), but the new collection will be empty; if the \
+                 deletion was unintentional, first check every node for the old index",
                 printable(&entry.at)
             ))
         };
@@ -119,7 +120,7 @@ impl Creation<'_> {
                 return Err(Problem::error(format!(
                     "nothing was created, because not every Solr node is live: {why}"
                 ))
-                .with_hint("`treekeeper doctor` checks each node of [solr]"));
+                .with_hint("`treekeeper doctor` checks each node in [solr]"));
             }
             if why != reported {
                 tracing::info!(target: crate::progress::NOTE, "waiting for Solr's nodes: {why}");
@@ -194,12 +195,12 @@ impl Creation<'_> {
 pub async fn settled_cluster(session: &Session) -> Result<ClusterReading, Problem> {
     let cluster = zk::read_cluster(session, Depth::Versions).await?;
     let problem = match cluster.version() {
-        Ok(ClusterVersion::Stop) => Problem::stopped("no collection is created during ALL STOP"),
+        Ok(ClusterVersion::Stop) => Problem::stopped("cannot create collections during ALL STOP"),
         _ if cluster.state.is_applying() => {
-            Problem::refused("no collection is created while a sync is incomplete")
+            Problem::refused("cannot create collections while a sync is incomplete")
         }
         Ok(_) if cluster.current().is_some() => return Ok(cluster),
-        _ => Problem::refused("no collection is created, because no commit is known to be deployed"),
+        _ => Problem::refused("cannot create collections, because no commit is known to be deployed"),
     };
     Err(problem.with_hint("`treekeeper status` shows the next step"))
 }
@@ -216,13 +217,13 @@ async fn problem(
             configsets.masked(configset, &cause).await
         )),
         CreateFault::OldIndex => Problem::error(format!(
-            "Solr did not create {name}: another core is already defined there, so an old index is on the \
-             disk; repeating this command can destroy it"
+            "Solr did not create {name}: another core is already defined there, so an old index exists on \
+             disk; repeating this command can destroy that index"
         ))
-        .with_hint("first copy the directories of its cores out of each node's Solr home"),
+        .with_hint("first copy the collection's core directories out of each node's Solr home"),
         CreateFault::Unknown(why) => {
-            Problem::unknown(format!("it is unknown whether Solr creates {name}: {why}"))
-                .with_hint("check `treekeeper collections` and Solr's log before you try again")
+            Problem::unknown(format!("it is unknown whether Solr will create {name}: {why}"))
+                .with_hint("check `treekeeper collections` and Solr's log before you retry")
         }
     }
 }

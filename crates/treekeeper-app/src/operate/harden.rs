@@ -54,7 +54,7 @@ impl<'a> Hardener<'a> {
                 .collect();
             if own.is_empty() {
                 return Err(Problem::configuration(
-                    "`self` among the syncers of [acl.hardening] has no identity",
+                    "`self` is listed as a syncer in [acl.hardening] but has no identity",
                 )
                 .with_hint("configure credentials in [auth], or set `self` in [acl.principals]"));
             }
@@ -158,9 +158,9 @@ impl<'a> Hardener<'a> {
         if let Err(problem) =
             audit::record(self.session, &entry.concluded(&conclusion, Timestamp::now())).await
         {
-            report
-                .advice
-                .push(format!("the change is not in the audit log: {problem}"));
+            report.advice.push(format!(
+                "the change could not be recorded in the audit log: {problem}"
+            ));
         }
         Ok(report)
     }
@@ -197,7 +197,7 @@ impl<'a> Hardener<'a> {
             "hardening would lock this client out: its identity{named} is not among the syncers"
         ))
         .with_code(Code::ACL_LOCKOUT)
-        .with_hint("run it with the credentials of a syncer, or correct `syncers` in [acl.hardening]"))
+        .with_hint("run the command with a syncer's credentials, or correct `syncers` in [acl.hardening]"))
     }
 
     async fn create(&self, path: &str) -> Result<(), ZkError> {
@@ -256,8 +256,8 @@ impl<'a> Hardener<'a> {
         };
         let lockout = (!online.is_empty() && compared.differing.iter().any(is_narrowed)).then(|| {
             format!(
-                "{LOCKOUT} ({}) loses access unless its identity is among the agents; it then counts as \
-                 missing, and cannot report a failed deploy",
+                "{LOCKOUT} ({}) loses access unless its identity is among the agents; a host without access \
+                 counts as missing and cannot report a failed deploy",
                 listed(&online, NAMED_DETAILED_MAX)
             )
         });
@@ -276,8 +276,8 @@ pub fn failure(report: &HardeningReport) -> Option<Problem> {
         Problem::error(format!("cannot change the ACL of {}", report.unhardened()))
             .with_code(Code::ACL_LOCKOUT)
             .with_hint(
-                "for an ephemeral znode, restart the agent or daemon that owns it; otherwise run this as \
-                 an identity that has `a` there",
+                "for an ephemeral znode, restart the agent or daemon that owns it; otherwise run the command \
+                 as an identity with the admin permission (`a`) on the znode",
             )
     })
 }

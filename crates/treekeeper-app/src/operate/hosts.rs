@@ -60,7 +60,7 @@ pub(crate) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
         },
         GateKey::Listed if keys.list.is_empty() => {
             return Err(
-                Problem::configuration("gate in [hosts] is \"listed\", but there is no list")
+                Problem::configuration("gate in [hosts] is \"listed\", but no hosts are listed")
                     .with_hint("list the hosts that a sync waits for: list = [\"web-1\", \"web-2\"]"),
             );
         }
@@ -152,10 +152,10 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     check(host)?;
     if is_there(session, host).await? {
         let message = format!(
-            "host {} is online, and would be added to the roster again",
+            "cannot remove host {}: the host is online and would rejoin the roster",
             quoted(host)
         );
-        return Err(Problem::error(message).with_hint("stop its agent first"));
+        return Err(Problem::error(message).with_hint("stop the host's agent first"));
     }
     // The other hosts must not wait for this host's deploy.
     let was_canary = leave_rollout(session, host).await?;
@@ -172,7 +172,7 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
 /// Returns the message for a host that was drained, or put back into service if `end`.
 pub fn drained(DrainBody { host, end }: &DrainBody, changed: bool) -> String {
     let state = match (end, changed) {
-        (false, true) => "is drained: nothing waits for it while it is offline",
+        (false, true) => "is drained: deployments do not wait for it while it is offline",
         (false, false) => "is already drained",
         (true, true) => "is back in service",
         (true, false) => "is already in service",

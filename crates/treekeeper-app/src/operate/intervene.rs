@@ -79,11 +79,11 @@ pub async fn named_version(
     // The hosts of a cluster that treekeeper has never synced can have any version.
     let recorded = history.known().map_err(|fault| {
         Problem::error(format!(
-            "cannot look {} up in the history: {fault}",
+            "cannot look up {} in the history: {fault}",
             quoted(&version)
         ))
         .with_code(Code::DENIED)
-        .with_hint("pass the full id of the commit")
+        .with_hint("pass the full commit id")
     })?;
     let cluster = zk::read_cluster(connection.session(), Depth::Versions).await?;
     let deployed = cluster.state.state().and_then(|state| state.commit.as_ref());
@@ -108,8 +108,8 @@ pub async fn named_version(
         ))
         .with_code(Code::NO_REVISION)
         .with_hint(
-            "pass the full id of another commit; without an argument, `treekeeper resume` \
-             restores the version from before the stop",
+            "to use another commit, pass its full id; without an argument, `treekeeper resume` restores the \
+             cluster version from before the stop",
         )),
     }
 }
@@ -134,8 +134,9 @@ pub async fn intervene(
     if matches!(ending, Ending::Paused)
         && let Some(Ok(true)) = cancel.run_until_cancelled(is_sync_running(connection)).await
     {
-        let failure =
-            Failure::new("the hosts were not paused, because a running sync ends by setting their version");
+        let failure = Failure::new(
+            "the hosts were not paused, because a running sync will set the cluster version when it finishes",
+        );
         return Ending::Failed(
             failure
                 .with_code(Code::LOCK_HELD)
@@ -206,7 +207,7 @@ pub async fn pause_warning(connection: &Connection) -> Option<Line> {
     let cluster = zk::read_cluster(connection.session(), Depth::Versions)
         .await
         .ok()?;
-    let text = "a sync is incomplete, and a daemon that finishes it ends this pause; `stop` prevents that";
+    let text = "this pause ends if a daemon finishes the incomplete sync; use `stop` to prevent that";
     cluster
         .state
         .is_applying()

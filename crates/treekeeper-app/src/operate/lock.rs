@@ -69,7 +69,7 @@ impl CandidateName {
             None => {
                 let directories: Vec<&str> = queues.iter().map(|queue| queue.directory()).collect();
                 Err(Problem::usage(format!(
-                    "{} is not a lock entry: those are directly below {}",
+                    "{} is not a lock entry: lock entries are direct children of {}",
                     printable(text),
                     directories.join(" and ")
                 ))
@@ -106,7 +106,7 @@ pub async fn break_candidate(session: &Session, named: &CandidateName) -> Result
     match zk::break_candidate(session, candidate).await? {
         CandidateRemoval::Removed => {}
         CandidateRemoval::Gone => {
-            return Err(kept("has already been released", CandidateRemedy::ShowCurrent));
+            return Err(kept("was already released", CandidateRemedy::ShowCurrent));
         }
         CandidateRemoval::Changed => {
             let why = "was modified concurrently";
@@ -131,7 +131,7 @@ fn find_candidate<'c>(all: &'c [Contender], named: &CandidateName) -> Result<&'c
             .with_code(Code::NO_CANDIDATE)
             .with_remedy(CandidateRemedy::NameFullPath)),
         (None, _) => Err(
-            Problem::error(format!("no lock has an entry {shown}; nothing was removed"))
+            Problem::error(format!("lock entry {shown} does not exist; nothing was removed"))
                 .with_code(Code::NO_CANDIDATE)
                 .with_remedy(CandidateRemedy::ListOthers),
         ),

@@ -57,7 +57,7 @@ fn ended(end: &Pause, before: &Pauses, after: &Pauses, now: Timestamp) -> String
         _ if gone.is_empty() => "Nothing changed: there is no such pause.".to_owned(),
         (None, 0) => end.reported_at(now),
         (None, count) => format!(
-            "The pause has ended; `status` lists the remaining {}.",
+            "The pause ended; `status` lists the remaining {}.",
             counted(count, "narrower pause")
         ),
     };

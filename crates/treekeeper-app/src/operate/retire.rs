@@ -15,8 +15,9 @@ pub async fn retire(session: &Session) -> Result<bool, Problem> {
         return Ok(false);
     };
     if election.stat.children > 0 {
-        return Err(Problem::refused("a daemon is still running")
-            .with_hint("stop every replica first; one that was killed counts until its session expires"));
+        return Err(Problem::refused("a daemon is still running").with_hint(
+            "stop every replica first; a killed replica counts as running until its session expires",
+        ));
     }
 
     // ZooKeeper refuses this if a daemon has started meanwhile.

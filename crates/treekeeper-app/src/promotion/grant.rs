@@ -125,7 +125,7 @@ pub fn commit_named(facts: &Facts, id: &str) -> Result<Revision, Problem> {
         .find(&id.to_ascii_lowercase())
         .cloned()
         .ok_or_else(|| {
-            Problem::absent(format!("{} does not identify a commit of the branch", quoted(id)))
+            Problem::absent(format!("{} does not identify a commit on the branch", quoted(id)))
                 .with_code(Code::NO_REVISION)
         })
 }
@@ -226,7 +226,7 @@ pub async fn store_decision(
     }];
     lines.extend(failures.iter().map(|failure| Line::Text(format!("  {failure}"))));
     lines.push(Line::hint(
-        "the other clusters need it too: repeat the command when they are reachable",
+        "repeat the command when the remaining clusters are reachable, so that they also store the request",
     ));
     conclude(Conclusion::new(Exit::Error, lines))
 }
@@ -247,7 +247,7 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
             let mut warnings = Vec::new();
             if !having.is_empty() {
                 warnings.push(format!(
-                    "it stays deployed in {} until a rollback or a newer commit",
+                    "the commit remains deployed in {} until it is rolled back or replaced by a newer commit",
                     listed(&having, NAMED_MAX)
                 ));
             }
@@ -256,8 +256,8 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
             if newer_count > 0 {
                 let newer = counted(newer_count, "newer commit");
                 warnings.push(format!(
-                    "the branch has {newer}: other changes on top carry its change along, \
-                     unless you revert it"
+                    "the branch has {newer}; later commits still include the rejected change unless you \
+                     revert it"
                 ));
             }
             warnings
@@ -278,8 +278,10 @@ pub fn idle_promotion(request: &CommitRequest, facts: &Facts) -> Option<String> 
         || facts
             .members_of(stage)
             .any(|member| view.has_gate_to_skip(member, &request.commit));
-    (!has_effect)
-        .then(|| "the commit waits for no gate that a promotion skips, so this deploys nothing".to_owned())
+    (!has_effect).then(|| {
+        "the commit is not waiting at a gate that can be skipped, so this promotion deploys nothing"
+            .to_owned()
+    })
 }
 
 /// Returns the messages for a request that was granted.

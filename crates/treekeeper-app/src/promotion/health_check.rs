@@ -78,7 +78,7 @@ impl HealthCheck {
             .transpose()?;
         if every.min(timeout.unwrap_or(every)) < EVERY_MIN || keys.failures == 0 {
             return Err(wrong(
-                "`every` and `timeout` must be at least 100ms, and `failures` at least 1",
+                "`every` and `timeout` must be at least 100ms; `failures` must be at least 1",
             ));
         }
 
@@ -109,7 +109,7 @@ impl HealthCheck {
     pub fn warning(&self) -> Option<String> {
         if let Some(Solr { login: Err(why), .. }) = &self.solr {
             return Some(format!(
-                "the health check needs the login of [solr], so every deployment will fail: {why}"
+                "the health check cannot use the login in [solr], so every deployment will fail: {why}"
             ));
         }
         let Some(Probe::Program(words)) = &self.probe else {
@@ -192,7 +192,7 @@ impl HealthCheck {
         match sent {
             Ok(reply) if reply.status().is_success() => Ok(()),
             Ok(reply) => Err(format!("responded with {}", reply.status())),
-            Err(error) => Err(format!("got no response ({error})")),
+            Err(error) => Err(format!("received no response ({error})")),
         }
     }
 }

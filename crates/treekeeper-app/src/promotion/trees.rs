@@ -58,7 +58,7 @@ impl TreeReader {
         let read = move || {
             let after = self
                 .tree(&commit)?
-                .ok_or_else(|| Problem::error("its files have errors"))?;
+                .ok_or_else(|| Problem::error("the commit's files have errors"))?;
             let before = before.and_then(|before| self.tree(&before).ok()?);
             Ok(Written::between(commit, before, &after))
         };
@@ -124,7 +124,7 @@ impl TreeReader {
                 Ok(Some(tree)) => tree,
                 _ => self
                     .tree(&commit)?
-                    .ok_or_else(|| Problem::error("its files have errors"))?,
+                    .ok_or_else(|| Problem::error("the commit's files have errors"))?,
             };
             Ok(tree.ownership)
         })

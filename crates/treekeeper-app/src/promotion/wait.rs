@@ -233,7 +233,7 @@ impl Wait {
                 Conclusion::done(verdict.sentence() + ".")
             }
             (Some(verdict), _) if verdict.is_settled() => {
-                Conclusion::done(format!("{commit:.12} is healthy; its soak continues."))
+                Conclusion::done(format!("{commit:.12} is healthy; the soak is still in progress."))
             }
             (None, Some(HostsState::Converged)) => {
                 Conclusion::done(format!("The hosts have converged on {commit:.12}."))
@@ -264,7 +264,7 @@ impl Denial {
         let denied = failure.filter(|problem| problem.kind == Kind::Denied);
         self.0 = denied.map(|_| self.0.unwrap_or_else(Instant::now));
         let text = format!(
-            "the verdict is unknown, because access ended during the wait: {}",
+            "the verdict is unknown, because access was denied during the wait: {}",
             denied?
         );
         (self.0?.elapsed() >= DENIED_MAX).then(|| failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, text))
@@ -276,7 +276,8 @@ fn rejected(verdict: &Verdict) -> Conclusion {
     let mut ended = failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence());
     if verdict.still_unhealthy.is_some() {
         ended.lines.push(Line::Warning(
-            "the service is not back: it may hold the failed value until a restart".to_owned(),
+            "the service has not recovered: it may keep using the failed value until it is restarted"
+                .to_owned(),
         ));
     } else if verdict.is_rechecking() {
         ended.lines.push(Line::Warning(
@@ -310,7 +311,8 @@ pub(crate) fn needs_next_steps(ended: &Conclusion) -> bool {
 pub(crate) fn add_next_steps(ended: &mut Conclusion, state: Exit, steps: impl Iterator<Item = Phrase>) {
     if ended.exit == Exit::Unhealthy && state == Exit::Stopped {
         ended.lines.push(Line::Warning(
-            "the cluster is stopped (ALL STOP), so a new commit alone is not deployed".to_owned(),
+            "the cluster is stopped (ALL STOP) and does not deploy new commits until it is resumed"
+                .to_owned(),
         ));
     }
     ended.lines.extend(steps.map(Line::Hint));

@@ -42,8 +42,8 @@ const ABSENT_MAX: Duration = Duration::from_secs(10);
 
 /// A daemon's error message for an unknown cluster name.
 pub const NO_SUCH_CLUSTER: &str = "this daemon has no such cluster";
-const TOKEN_HINT: &str = "pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; whoever runs the daemon \
-                          creates one with `token new` and adds it to the daemon's tokens";
+const TOKEN_HINT: &str = "pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; the daemon's operator \
+                          can create a token with `token new` and add it to the tokens file";
 
 /// The address of a daemon, and the credentials for it.
 pub struct RemoteOptions {
@@ -90,13 +90,18 @@ impl DaemonClient {
         if options.token.is_some() && !address.is_private() && !options.allow_plaintext {
             return Err(
                 Problem::usage(format!("the token would be sent to {address} unencrypted"))
-                    .with_hint("use its https address, or set `allow_plaintext = true` in [auth]"),
+                    .with_hint("use the daemon's https address, or set `allow_plaintext = true` in [auth]"),
             );
         }
         let token = options.token.as_deref().map(bearer);
         let base = match options.cluster {
             Some(name) if is_fleet_name(&name) => format!("/api/v1/clusters/{name}"),
-            Some(name) => return Err(Problem::usage(format!("{} is not a cluster name", quoted(&name)))),
+            Some(name) => {
+                return Err(Problem::usage(format!(
+                    "{} is not a valid cluster name",
+                    quoted(&name)
+                )));
+            }
             None => "/api/v1".to_owned(),
         };
         Ok(DaemonClient {
@@ -146,7 +151,9 @@ impl DaemonClient {
             tokio::time::sleep((began.elapsed() / 4).clamp(POLL_MIN, POLL_MAX)).await;
             match self.action(id).await {
                 Ok(entry) if !entry.is_pending() => return Ok(entry),
-                Ok(_) if began.elapsed() > WAIT_MAX => break "it did not finish within an hour".to_owned(),
+                Ok(_) if began.elapsed() > WAIT_MAX => {
+                    break "the action did not finish within an hour".to_owned();
+                }
                 Ok(_) => answered = Instant::now(),
                 Err(problem) => {
                     let is_answer = matches!(problem.kind, Kind::Absent | Kind::Denied);
@@ -165,7 +172,9 @@ impl DaemonClient {
     /// Fails if the daemon does not respond or has no such action.
     pub async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
         if !id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            return Err(Problem::usage("an action id contains only letters and digits"));
+            return Err(Problem::usage(
+                "an action id must contain only letters and digits",
+            ));
         }
         let answer = self.read(&format!("actions/{id}")).await?;
         AuditEntry::deserialize(&answer["action"]).map_err(|error| self.unexpected_response(error))
@@ -231,7 +240,11 @@ impl DaemonClient {
     }
 
     fn unexpected_response(&self, error: serde_json::Error) -> Problem {
-        Problem::error(format!("{} does not look like treekeeper serve", self.address)).with_cause(error)
+        Problem::error(format!(
+            "{} does not appear to be a treekeeper daemon",
+            self.address
+        ))
+        .with_cause(error)
     }
 
     /// Converts an error response into a problem, with the daemon's code and hints.
@@ -303,7 +316,7 @@ fn unanswered(error: HttpError, is_action: bool) -> Problem {
 pub fn unknown_outcome(id: &str, why: &str) -> Problem {
     let id = printable(id);
     Problem::unknown(format!("the outcome of action {id} is unknown: {why}")).with_hint(phrase!(
-        "it may still run: check with `treekeeper audit {}`, on any replica",
+        "the action may still run; check the outcome with `treekeeper audit {}` on any replica",
         id
     ))
 }

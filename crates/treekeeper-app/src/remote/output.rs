@@ -50,7 +50,7 @@ impl DaemonClient {
     async fn of_old_daemon(&self, query: &Query, view: View) -> Result<Printed, Problem> {
         let too_old = || {
             Problem::error("this daemon is too old for the command or one of its options")
-                .with_hint("upgrade it")
+                .with_hint("upgrade the daemon")
         };
 
         if (view.full && !matches!(query, Query::Status { .. })) || view.format == Format::Markdown {

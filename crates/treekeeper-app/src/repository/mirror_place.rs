@@ -90,7 +90,7 @@ fn mirror_among(mirrors: &Path, url: &str) -> Result<PathBuf, Problem> {
     }
     copy_records(&as_written, &own).map_err(|error| {
         Problem::error(format!(
-            "cannot copy the records beside {}: {error}",
+            "cannot copy the records stored next to {}: {error}",
             as_written.display()
         ))
     })?;

@@ -300,7 +300,7 @@ impl ClusterService {
             && let (Ok(performed), Exit::Done) = (&mut done, ended.exit)
         {
             let warning =
-                format!("the action succeeded, but could not be recorded in the audit log: {problem}");
+                format!("the action succeeded but could not be recorded in the audit log: {problem}");
             performed.conclusion.lines.push(Line::Warning(warning));
         }
 

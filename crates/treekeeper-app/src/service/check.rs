@@ -63,8 +63,8 @@ pub fn check(overrides: &Overrides, start: impl FnOnce(&FleetSettings) -> Vec<Pr
 fn ignored(name: &str) -> String {
     let name = printable(name);
     format!(
-        "the environment variable {name} matches no key: `treekeeper config example` lists the \
-         keys"
+        "the environment variable {name} does not match any configuration key; `treekeeper config example` \
+         lists the keys"
     )
 }
 

@@ -223,7 +223,7 @@ impl Service for ClusterService {
     }
 
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
-        let unwatched = || Problem::error("the cluster is not watched");
+        let unwatched = || Problem::error("the cluster does not record verdicts");
         let mut known = self.health()?.ok_or_else(unwatched)?.written.lock().await;
         let written = match known.take().filter(|it| it.commit == *commit) {
             Some(written) => written,
@@ -254,7 +254,7 @@ impl Service for ClusterService {
                     .is_ok_and(|written| !written.has_decrypted)
         };
         check
-            .ok_or("the cluster is not watched")?
+            .ok_or("the cluster does not record verdicts")?
             .run(commit, is_secret)
             .await
     }
@@ -365,6 +365,6 @@ impl ClusterService {
     fn gates(&self) -> Result<&FleetGates, Problem> {
         self.gates
             .as_ref()
-            .ok_or_else(|| Problem::error("the cluster is in no fleet"))
+            .ok_or_else(|| Problem::error("the cluster is not part of a fleet"))
     }
 }

@@ -123,8 +123,7 @@ impl ClusterService {
         let keeps = |mode: OnDrift| mode.keeps().then_some(mode);
         if on_drift.is_some_and(|requested| keeps(requested) != keeps(saved.options.on_drift)) {
             let saved = saved.options.on_drift.into_str();
-            let message =
-                format!("the plan was created with --on-drift {saved}, which determined its operations");
+            let message = format!("the plan's operations were already determined by --on-drift {saved}");
             return Err(Problem::usage(message)
                 .with_hint("omit --on-drift, or pass it to `treekeeper plan --out FILE`"));
         }

@@ -102,7 +102,7 @@ impl ClusterService {
             Drift::Unknown(UnknownDrift::Failed(_))
                 if cancel.is_cancelled() && !run.cancel.is_cancelled() =>
             {
-                Drift::Unknown(UnknownDrift::Failed("the comparison takes too long".to_owned()))
+                Drift::Unknown(UnknownDrift::Failed("the comparison timed out".to_owned()))
             }
             drift => drift,
         };

@@ -527,10 +527,9 @@ impl ClusterService {
             let changes = || history::changes(&chosen, &repository?, &rules);
             let (plan, warning) = match chosen.deployment.is_deployment().then(changes).transpose() {
                 // The backup is needed most when git no longer has the commit.
-                Err(problem) if chosen.deployment.saved > 0 => (
-                    None,
-                    Some(format!("the changes of the commit cannot be shown: {problem}")),
-                ),
+                Err(problem) if chosen.deployment.saved > 0 => {
+                    (None, Some(format!("cannot show the commit's changes: {problem}")))
+                }
                 plan => (plan?, None),
             };
 

@@ -38,7 +38,7 @@ impl ClusterService {
         let (mut stored, cluster) = ledger::read(session).await?;
         if stored.stage.is_some() {
             return Err(refused(
-                "the cluster belongs to a stage, which this configuration does not give it",
+                "the cluster belongs to a stage, but this configuration does not assign it to that stage",
             ));
         }
 
@@ -54,7 +54,7 @@ impl ClusterService {
         let commit = match known {
             Some(verdict) => verdict.commit.clone(),
             None if stored.failed_trees().next().is_some() => self.resolve(Some(&id), run.cancel).await?,
-            None => return Err(refused("it has no verdict in this cluster")),
+            None => return Err(refused("the commit has no verdict in this cluster")),
         };
         let change = stored
             .retry_of(&commit)
@@ -65,9 +65,9 @@ impl ClusterService {
         .await?;
 
         let effect = if cluster.current().as_ref() == Some(&commit) {
-            "a daemon or `sync --wait` checks it again"
+            "a daemon or `sync --wait` will check the commit again"
         } else {
-            "the next sync can deploy it"
+            "the next sync can deploy the commit"
         };
         let text = format!("Retrying {commit:.12}: {effect}.");
         let mut conclusion = Conclusion {
@@ -79,7 +79,7 @@ impl ClusterService {
             || cluster.pin().is_some()
         {
             conclusion.lines.push(Line::hint(
-                "a retry lifts no stop, pause or pin; `treekeeper status` shows the next step",
+                "a retry does not lift a stop, pause or pin; `treekeeper status` shows the next step",
             ));
         }
         Ok(ActionResult::of(conclusion, &interventions::text_reply(text)))

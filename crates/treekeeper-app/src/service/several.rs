@@ -58,7 +58,9 @@ impl FleetAction {
         }
 
         // Every outcome starts as unknown, and is replaced when its cluster responds.
-        let unknown = Problem::unknown("the cluster did not confirm the action in time: it may still run");
+        let unknown = Problem::unknown(
+            "the cluster did not confirm the action before the timeout; the action may still run",
+        );
         let open = |member: &&Member| ClusterAction {
             name: member.name.clone(),
             action: AuditEntry::of(&audit::new_id(), Timestamp::now(), &request)
@@ -234,10 +236,12 @@ fn check_one_commit(targets: &[&Member]) -> Result<(), Problem> {
         if let Some(other) = known().find(|other| other.stage == one.stage && newest(other) != newest(one)) {
             let one = &one.name;
             let other = &other.name;
-            let message =
-                format!("{one} and {other} have different commits, so a number of deployments is ambiguous");
+            let message = format!(
+                "{one} and {other} are at different commits, so rolling back by a number of deployments is \
+                 ambiguous"
+            );
             return Err(Problem::refused(message)
-                .with_hint("name the commit; `treekeeper fleet` shows that of each cluster"));
+                .with_hint("specify the commit; `treekeeper fleet` shows each cluster's commit"));
         }
     }
     Ok(())

@@ -77,7 +77,7 @@ impl HostSettings {
         if let Err(error) = check_host(&host) {
             let host = quoted(&host);
             return Err(Problem::configuration(format!(
-                "host in [agent] is {host}: {error}"
+                "invalid host {host} in [agent]: {error}"
             )));
         }
         Ok(HostSettings {
@@ -98,8 +98,8 @@ impl AgentSettings {
         if keys.deploy.is_empty() && keys.file.is_empty() {
             return Err(
                 Problem::configuration("[agent] has no `deploy` command").with_hint(
-                    "set the program that deploys a version: deploy = \
-                     [\"/usr/local/bin/deploy\"]; it reads the version from TREEKEEPER_VERSION",
+                    "set the program that deploys the cluster version: deploy = [\"/usr/local/bin/deploy\"]; \
+                     the program reads that version from TREEKEEPER_VERSION",
                 ),
             );
         }
@@ -144,8 +144,7 @@ fn parallel(key: &CountKey) -> Result<Parallel, Problem> {
     Parallel::parse(&text).ok_or_else(|| {
         let text = quoted(&text);
         Problem::configuration(format!(
-            "max_parallel in [agent] is {text}, but must be a positive number or a percentage \
-             such as \"25%\""
+            "max_parallel in [agent] must be a positive number or a percentage such as \"25%\", not {text}"
         ))
     })
 }
@@ -154,7 +153,9 @@ fn lock(text: &str) -> Result<ZnodePath, Problem> {
     let path = ZnodePath::parse(text).ok().filter(|path| !path.is_root());
     path.ok_or_else(|| {
         let text = quoted(text);
-        Problem::configuration(format!("lock in [agent] is {text}, not a path such as \"/shop\""))
+        Problem::configuration(format!(
+            "lock in [agent] must be a path such as \"/shop\", not {text}"
+        ))
     })
 }
 
@@ -166,7 +167,7 @@ fn loopback(text: &str) -> Result<SocketAddr, Problem> {
     address.ok_or_else(|| {
         let text = quoted(text);
         Problem::configuration(format!(
-            "metrics in [agent] is {text}, not a loopback address such as \"127.0.0.1:9110\""
+            "metrics in [agent] must be a loopback address such as \"127.0.0.1:9110\", not {text}"
         ))
     })
 }

@@ -51,7 +51,7 @@ impl FileSettings {
         let from = ZnodePath::parse(&keys.from).ok().filter(|path| !path.is_root());
         let from = from.ok_or_else(|| {
             wrong(format!(
-                "is from {}, which is not a znode below /",
+                "has the invalid source {}; expected a znode path below /",
                 quoted(&keys.from)
             ))
         })?;
@@ -61,7 +61,7 @@ impl FileSettings {
             (None | Some(FormatKey::Template), _) | (_, None) => {}
             _ => {
                 return Err(wrong(
-                    "has a `template`, but its format does not use one".to_owned(),
+                    "has a `template`, but its format does not support templates".to_owned(),
                 ));
             }
         }
@@ -70,7 +70,7 @@ impl FileSettings {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
             mode.ok_or_else(|| {
                 wrong(format!(
-                    "has the mode {}, not an octal mode such as \"0640\"",
+                    "has the invalid mode {}; expected an octal mode such as \"0640\"",
                     quoted(text)
                 ))
             })

@@ -33,10 +33,10 @@ pub(crate) fn credentials(keys: &AuthKeys) -> Result<Option<Credentials>, Proble
         }
         (Some(place), None) => Some(Credentials::Digest(pair(
             "digest",
-            &place.read("digest of [auth]")?,
+            &place.read("digest in [auth]")?,
         )?)),
         (None, Some(place)) => {
-            let pair = pair("sasl", &place.read("sasl of [auth]")?)?;
+            let pair = pair("sasl", &place.read("sasl in [auth]")?)?;
             let (user, password) = pair.split_once(':').unwrap_or((&pair, ""));
             Some(Credentials::Sasl(user.to_owned(), password.to_owned()))
         }
@@ -82,7 +82,7 @@ pub(crate) fn tls_files(keys: &TlsKeys) -> Result<TlsFiles, Problem> {
         (None, None) => None,
         _ => {
             return Err(Problem::configuration(
-                "[auth.tls] needs both certificate and key, or neither",
+                "[auth.tls] requires both certificate and key, or neither",
             ));
         }
     };
@@ -123,7 +123,7 @@ fn pair(key: &str, text: &str) -> Result<String, Problem> {
     match text.split_once(':') {
         Some((user, _)) if !user.is_empty() => Ok(text.to_owned()),
         _ => Err(Problem::configuration(format!(
-            "the secret of [auth] {key} is not of the form user:password"
+            "the secret for {key} in [auth] is not of the form user:password"
         ))),
     }
 }

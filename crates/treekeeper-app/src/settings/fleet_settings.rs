@@ -82,7 +82,9 @@ impl FleetSettings {
             audience: audiences.iter().position(|it| it == audience).unwrap_or_default(),
             name: cluster.cluster_name(),
             stage: self.stages.iter().position(|stage| is_in(cluster, stage)),
-            unavailable: Some(Unavailable::Unreachable("it has not been read yet".to_owned())),
+            unavailable: Some(Unavailable::Unreachable(
+                "the cluster has not been read yet".to_owned(),
+            )),
             ..Member::default()
         };
         self.clusters.iter().zip(&audiences).map(member).collect()
@@ -160,7 +162,7 @@ impl FleetSettings {
 
             let other = *mirrors.entry(&git.mirror).or_insert(cluster);
             if git.mirror.is_some() && other.config.git.url != git.url {
-                return wrong(other, "have the same `git.mirror`, but different repositories");
+                return wrong(other, "have the same `git.mirror` but different repositories");
             }
 
             let followed = &first.config.git;
@@ -169,7 +171,7 @@ impl FleetSettings {
             {
                 return wrong(
                     first,
-                    "are in stages, so they need the same `git.url`, `git.branch` and `git.mirror`",
+                    "are in stages, so they must have the same `git.url`, `git.branch` and `git.mirror`",
                 );
             }
         }
@@ -186,9 +188,7 @@ fn with_members(
 ) -> Result<Stage, Problem> {
     let name = quoted(&stage.name);
     if earlier.iter().any(|other| other.name == stage.name) {
-        return Err(Problem::configuration(format!(
-            "there are two stages with the name {name}"
-        )));
+        return Err(Problem::configuration(format!("duplicate stage name {name}")));
     }
 
     let members: Vec<&Settings> = clusters.iter().filter(|cluster| is_in(cluster, &stage)).collect();

@@ -221,7 +221,7 @@ impl Settings {
         match self.config.limits.jute_maxbuffer {
             bytes @ 65_536..=60_000_000 => Ok(bytes),
             bytes => Err(Problem::configuration(format!(
-                "`jute_maxbuffer` in [limits] is {bytes}; it must be from 65536 to 60000000"
+                "`jute_maxbuffer` in [limits] must be between 65536 and 60000000, not {bytes}"
             ))),
         }
     }
@@ -255,10 +255,11 @@ impl Settings {
         }
         if !options.may_write_what_it_creates() {
             return Err(Problem::configuration(
-                "acl in [auth] locks treekeeper out: it could not change or delete the znodes \
-                 that it creates",
+                "acl in [auth] would prevent treekeeper from changing or deleting the znodes that it creates",
             )
-            .with_hint("grant cdrwa to its identity, for example with \"auth::cdrwa\" and credentials"));
+            .with_hint(
+                "grant cdrwa to treekeeper's identity, for example with \"auth::cdrwa\" and credentials",
+            ));
         }
         Ok(options)
     }

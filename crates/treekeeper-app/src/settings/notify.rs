@@ -80,7 +80,7 @@ pub(crate) fn recipients(
         let is_taken = |other: &Recipient| other.sink.name == name;
         // `FORGE` is the reserved name of the recipient that `[commit_status]` adds below.
         if recipients.iter().any(is_taken) || name == FORGE {
-            return Err(wrong(&format!("has the name {name:?} twice")));
+            return Err(wrong(&format!("has the duplicate or reserved name {name:?}")));
         }
 
         let events: BTreeSet<Event> = match &keys.events {
@@ -125,7 +125,9 @@ fn name(keys: &NotifyKeys, channel: &Channel, number: usize) -> Result<String, P
     if !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_plain) {
         Ok(name)
     } else {
-        Err(wrong("needs a name of 1 to 40 letters, digits, dots and dashes"))
+        Err(wrong(
+            "requires a name of 1 to 40 letters, digits, dots, dashes and underscores",
+        ))
     }
 }
 
@@ -133,16 +135,16 @@ fn channel(keys: &NotifyKeys) -> Result<Channel, Problem> {
     match (keys.command.as_slice(), &keys.url, &keys.slack) {
         ([_, ..], None, None) => Ok(Channel::Command(keys.command.clone())),
         ([], Some(url), None) => Ok(Channel::Post {
-            address: address("url of [[notify]]", url)?,
+            address: address("url in [[notify]]", url)?,
             key: signing_key(keys.secret.as_ref())?,
         }),
         ([], None, Some(place)) => {
-            let what = "slack of [[notify]]";
+            let what = "slack in [[notify]]";
             let address = address(what, &place.read(what)?)?;
             private(what, &address)?;
             Ok(Channel::Slack(address))
         }
-        _ => Err(wrong("needs one of command, url and slack")),
+        _ => Err(wrong("requires exactly one of command, url or slack")),
     }
 }
 
@@ -164,16 +166,18 @@ fn private(what: &str, address: &Address) -> Result<(), Problem> {
 /// Reads the key that requests are signed with: text, or base64 after `whsec_`.
 fn signing_key(place: Option<&SecretPlace>) -> Result<Vec<u8>, Problem> {
     let Some(place) = place else {
-        return Err(wrong("with url needs a secret to sign its requests").with_hint(
-            "generate one with `echo whsec_$(openssl rand -base64 32)`, and set secret = { \
-                 file = \"/etc/treekeeper/notify\" }",
-        ));
+        return Err(
+            wrong("requires a secret to sign the requests to its url").with_hint(
+                "generate a secret with `echo whsec_$(openssl rand -base64 32)`, and set secret = { file = \
+                 \"/etc/treekeeper/notify\" }",
+            ),
+        );
     };
-    let text = place.read("secret of [[notify]]")?;
+    let text = place.read("secret in [[notify]]")?;
     let key = match text.strip_prefix("whsec_") {
         Some(encoded) => STANDARD
             .decode(encoded)
-            .map_err(|_| wrong("has a secret that starts with whsec_ but is not followed by base64"))?,
+            .map_err(|_| wrong("has a secret with invalid base64 after the whsec_ prefix"))?,
         None => text.into_bytes(),
     };
     if key.len() >= SECRET_BYTES_MIN {
@@ -196,27 +200,27 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
         ForgeKey::Gitea | ForgeKey::Forgejo => None,
     };
     let url = keys.url.as_deref().or(preset);
-    let url = url.ok_or_else(|| wrong("needs the url of the forge"))?;
-    let address = address("url of [commit_status]", url)?;
+    let url = url.ok_or_else(|| wrong("requires the url of the forge"))?;
+    let address = address("url in [commit_status]", url)?;
     // Refuse an address to which the token would be sent in the clear.
-    private("url of [commit_status]", &address)?;
+    private("url in [commit_status]", &address)?;
 
     let token = keys.token.as_ref().ok_or_else(|| {
-        wrong("needs a token").with_hint("token = { file = \"/etc/treekeeper/forge-token\" }")
+        wrong("requires a token").with_hint("set `token = { file = \"/etc/treekeeper/forge-token\" }`")
     })?;
     let path = keys.repository.clone().or_else(|| repository.server_path());
     let path = path.ok_or_else(|| {
-        wrong("needs a repository such as owner/name, because git.url does not contain one")
+        wrong(
+            "requires a repository such as owner/name, because the repository cannot be derived from git.url",
+        )
     })?;
     // The path becomes part of the API's URLs.
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte);
     if !path.contains('/') || !path.bytes().all(is_plain) || path.split('/').any(|name| name == "..") {
-        return Err(wrong(
-            "has a repository that is not of the form owner/name; set repository",
-        ));
+        return Err(wrong("has an invalid repository: expected owner/name"));
     }
 
-    let token = token.read("token of [commit_status]")?.trim().to_owned();
+    let token = token.read("token in [commit_status]")?.trim().to_owned();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(wrong("has a token that is empty or contains whitespace"));
     }
@@ -283,13 +287,13 @@ mod tests {
             said
         };
         let post = "[[notify]]\nurl = 'https://a/canary'\n";
-        insta::assert_snapshot!(refused("[[notify]]\nname = 'a'", ""), @"[[notify]] needs one of command, url and slack");
-        insta::assert_snapshot!(refused(post, ""), @"[[notify]] with url needs a secret to sign its requests");
+        insta::assert_snapshot!(refused("[[notify]]\nname = 'a'", ""), @"[[notify]] requires exactly one of command, url or slack");
+        insta::assert_snapshot!(refused(post, ""), @"[[notify]] requires a secret to sign the requests to its url");
         insta::assert_snapshot!(refused(&format!("{post}secret = FILE"), "canary"), @"[[notify]] has a secret of 6 bytes, but at least 16 are required");
-        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack of [[notify]] is invalid: expected an address such as https://HOST/PATH");
-        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "http://a/canary"), @"slack of [[notify]]: a secret would be sent to http://a unencrypted; use https");
-        insta::assert_snapshot!(refused("[commit_status]\nforge = 'gitea'\ntoken = FILE", "canary"), @"[commit_status] needs the url of the forge");
-        insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'", ""), @"[commit_status] needs a token");
-        insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'\nrepository = '../x'\ntoken = FILE", "canary"), @"[commit_status] has a repository that is not of the form owner/name; set repository");
+        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack in [[notify]] is invalid: expected an address such as https://HOST/PATH");
+        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "http://a/canary"), @"slack in [[notify]]: a secret would be sent to http://a unencrypted; use https");
+        insta::assert_snapshot!(refused("[commit_status]\nforge = 'gitea'\ntoken = FILE", "canary"), @"[commit_status] requires the url of the forge");
+        insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'", ""), @"[commit_status] requires a token");
+        insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'\nrepository = '../x'\ntoken = FILE", "canary"), @"[commit_status] has an invalid repository: expected owner/name");
     }
 }

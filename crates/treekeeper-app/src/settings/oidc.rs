@@ -49,13 +49,15 @@ impl OidcSettings {
         let session_secret = session_secret.read("serve.oidc.session_secret")?;
         if session_secret.len() < SESSION_SECRET_BYTES_MIN {
             let message =
-                format!("serve.oidc.session_secret must have at least {SESSION_SECRET_BYTES_MIN} bytes");
-            return Err(Problem::configuration(message).with_hint("generate one with `openssl rand -hex 32`"));
+                format!("serve.oidc.session_secret must be at least {SESSION_SECRET_BYTES_MIN} bytes long");
+            return Err(
+                Problem::configuration(message).with_hint("generate a secret with `openssl rand -hex 32`")
+            );
         }
 
         if keys.rule.is_empty() {
             return Err(
-                Problem::configuration("[serve.oidc] has no rule, so nobody could sign in").with_hint(
+                Problem::configuration("[serve.oidc] has no rule, so no user could sign in").with_hint(
                     "add [[serve.oidc.rule]] with claims = { groups = \"ops\" } and role = \"viewer\"",
                 ),
             );

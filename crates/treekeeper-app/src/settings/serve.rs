@@ -68,7 +68,7 @@ impl ServeSettings {
             schedule,
             hosts: keys.hosts.clone(),
             base_path: base_path(keys.base_path.as_deref().unwrap_or_default()).ok_or_else(|| {
-                Problem::configuration("serve.base_path is not a path such as \"/treekeeper\"")
+                Problem::configuration("serve.base_path must be a path such as \"/treekeeper\"")
             })?,
             url: keys.url.clone(),
             has_open_metrics: keys.metrics == MetricsKey::Open,
@@ -80,7 +80,7 @@ impl ServeSettings {
                 (Some(certificate), Some(key)) => Some((certificate.clone(), key.clone())),
                 _ => {
                     return Err(Problem::configuration(
-                        "[serve.tls] needs both certificate and key, or neither",
+                        "[serve.tls] requires both certificate and key, or neither",
                     ));
                 }
             },
@@ -132,8 +132,8 @@ impl ServeSettings {
         if !tokens.are_required() {
             return refused(
                 "no tokens are configured to authenticate users",
-                "create one with `treekeeper token new NAME --role admin` and set `tokens` in \
-                 [serve] to the file with its line, or listen on 127.0.0.1",
+                "create a token with `treekeeper token new NAME --role admin`, save the token's line in a \
+                 file, and set `tokens` in [serve] to that file; alternatively, listen on 127.0.0.1",
             );
         }
         if self.tls.is_none() && !self.allow_plaintext {
@@ -173,7 +173,7 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
             "a secret in [webhook] has {} bytes, but at least {SECRET_BYTES_MIN} are required",
             secret.len()
         ))
-        .with_remedy(Remedy::custom("generate one with `openssl rand -hex 32`")))
+        .with_remedy(Remedy::custom("generate a secret with `openssl rand -hex 32`")))
     }
 }
 
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn zero_or_invalid_poll_interval_is_rejected() {
         insta::assert_snapshot!(settings("poll = '0s'").unwrap_err(), @"serve.poll and serve.rescan must be at least 1s");
-        insta::assert_snapshot!(settings("poll = 'often'").unwrap_err(), @r#"serve.poll = "often" is not a duration such as "30s""#);
+        insta::assert_snapshot!(settings("poll = 'often'").unwrap_err(), @r#"serve.poll = "often" is not a valid duration; expected a value such as "30s", up to one year"#);
     }
 
     #[test]

@@ -22,7 +22,11 @@ pub(crate) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     let texts = match &keys.url {
         Some(UrlKey::One(url)) => std::slice::from_ref(url),
         Some(UrlKey::Several(urls)) if !urls.is_empty() => urls,
-        _ => return Err(wrong("set `url`, such as \"https://solr-1:8983/solr\"")),
+        _ => {
+            return Err(wrong(
+                "set `url` to an address such as \"https://solr-1:8983/solr\"",
+            ));
+        }
     };
     let parsed = |text: &String| Address::parse(text).map_err(|why| wrong(&format!("url: {why}")));
     let urls: Vec<Address> = texts.iter().map(parsed).collect::<Result<_, _>>()?;
@@ -44,7 +48,9 @@ pub(crate) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
 
     let timeout = duration("solr.timeout", &keys.timeout)?;
     if keys.parallel == 0 || timeout.as_secs() == 0 {
-        return Err(wrong("`parallel` must be at least 1, and `timeout` at least 1s"));
+        return Err(wrong(
+            "`parallel` must be at least 1; `timeout` must be at least 1s",
+        ));
     }
 
     // The health check gets Solr's login only if its URL is on one of Solr's servers.
@@ -67,21 +73,21 @@ pub(crate) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
 fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
     let authorization = match (&keys.credentials, &keys.token) {
         (Some(place), _) => {
-            let pair = place.read("credentials of [solr]")?;
+            let pair = place.read("credentials in [solr]")?;
             if pair.split_once(':').is_none_or(|(user, _)| user.is_empty()) || pair.contains('\n') {
                 return Err(wrong(
-                    "the secret of `credentials` is not of the form user:password",
+                    "the secret for `credentials` is not of the form user:password",
                 ));
             }
             Some(format!("Basic {}", STANDARD.encode(pair)))
         }
-        (None, Some(place)) => Some(format!("Bearer {}", place.read("token of [solr]")?.trim())),
+        (None, Some(place)) => Some(format!("Bearer {}", place.read("token in [solr]")?.trim())),
         (None, None) => None,
     };
 
     let authorization = authorization.map(HeaderValue::try_from).transpose();
     let mut authorization =
-        authorization.map_err(|_| wrong("the secret of `token` is not one line of text"))?;
+        authorization.map_err(|_| wrong("the secret for `token` must be a single line of text"))?;
     if let Some(value) = &mut authorization {
         value.set_sensitive(true);
     }

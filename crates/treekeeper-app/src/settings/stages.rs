@@ -44,7 +44,11 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
     };
     let soak = read("soak", &keys.soak)?.unwrap_or_default();
     if !is_fleet_name(&keys.name) {
-        return Err("a name has at most 64 letters, digits, `-` and `_`".to_owned());
+        return Err(
+            "a stage name must consist of at most 64 letters, digits, `-` and `_`, starting with a \
+                    letter or digit"
+                .to_owned(),
+        );
     }
     if keys.max_parallel == Some(0) {
         return Err("max_parallel must be at least 1".to_owned());
@@ -80,7 +84,7 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
             .find(|(day, _)| is_named(day));
         found
             .map(|(_, day)| day)
-            .ok_or_else(|| format!("{} is not a day such as \"mon\"", quoted(name)))
+            .ok_or_else(|| format!("invalid day {}: expected a value such as \"mon\"", quoted(name)))
     };
 
     let time = |value| {
@@ -93,7 +97,10 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
         };
         match padded.parse::<Time>() {
             Ok(time) if text.contains(':') => Ok(time),
-            _ => Err(format!("{} is not a time such as \"09:00\"", quoted(&text))),
+            _ => Err(format!(
+                "invalid time {}: expected a value such as \"09:00\"",
+                quoted(&text)
+            )),
         }
     };
 
@@ -128,7 +135,12 @@ fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
             .parse::<Timestamp>()
             .ok()
             .or_else(|| zone.to_timestamp(local?).ok());
-        moment.ok_or_else(|| format!("{} is not a date such as \"2026-12-24\"", quoted(&text)))
+        moment.ok_or_else(|| {
+            format!(
+                "invalid date {}: expected a value such as \"2026-12-24\"",
+                quoted(&text)
+            )
+        })
     };
 
     let from = moment(&keys.from, Some)?;
@@ -157,8 +169,12 @@ fn text(value: &toml::Value) -> String {
 
 fn zone(name: Option<&str>) -> Result<TimeZone, String> {
     let named = |name| {
-        TimeZone::get(name)
-            .map_err(|_| format!("{} is not a time zone such as \"Europe/Berlin\"", quoted(name)))
+        TimeZone::get(name).map_err(|_| {
+            format!(
+                "unknown time zone {}: expected a name such as \"Europe/Berlin\"",
+                quoted(name)
+            )
+        })
     };
     name.map_or(Ok(TimeZone::UTC), named)
 }

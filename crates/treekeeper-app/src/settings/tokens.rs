@@ -18,8 +18,9 @@ pub(crate) fn read(file: &Path) -> Result<Tokens, Problem> {
     let text = read_text(file)?;
     Tokens::parse(&text).map_err(|(line, fault)| {
         let file = file.to_string_lossy();
-        Problem::configuration(format!("{}:{line}: {fault}", printable(&file)))
-            .with_hint("`treekeeper token new NAME --role viewer` prints a token and its line")
+        Problem::configuration(format!("{}:{line}: {fault}", printable(&file))).with_hint(
+            "`treekeeper token new NAME --role viewer` prints a token and its line for the tokens file",
+        )
     })
 }
 

@@ -26,10 +26,10 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             Err(why) => {
                 let fix = if why.contains("with 403") {
                     "grant the user core-admin-read, core-admin-edit, collection-admin-read, \
-                     collection-admin-edit and config-read; with the Solr operator's security.json, give \
-                     it the roles `k8s` and `admin`"
+                     collection-admin-edit and config-read; with the Solr operator's security.json, assign \
+                     the roles `k8s` and `admin`"
                 } else {
-                    "check that the node runs, and `url` and the login in [solr]"
+                    "check that the node is running and that `url` and the login in [solr] are correct"
                 };
                 findings.push(Finding::fail(SUBJECT, why, fix));
                 continue;
@@ -44,12 +44,14 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             unlisted.extend(live);
             Finding::ok(
                 SUBJECT,
-                format!("{url} is Solr {version} on this ZooKeeper, and accepts the login"),
+                format!("{url} runs Solr {version}, uses this ZooKeeper, and accepts the login"),
             )
         } else {
             Finding::fail(
                 SUBJECT,
-                format!("{url} is not a live node of this cluster; its ZooKeeper is {zookeeper}"),
+                format!(
+                    "{url} is not a live node of this cluster; the node uses the ZooKeeper at {zookeeper}"
+                ),
                 "correct `url` in [solr], or `zookeeper` and its chroot",
             )
         });
@@ -59,7 +61,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             findings.push(Finding::warning(
                 SUBJECT,
                 format!("{url} cannot load {}", printable(&cores)),
-                "see that node's log for the cause",
+                "check the node's log for the cause",
             ));
         }
 
@@ -69,8 +71,11 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             let allowed = session.jute_maxbuffer;
             findings.push(Finding::warning(
                 SUBJECT,
-                format!("{url} has a jute.maxbuffer of {bytes}, and loses its connection on a larger file"),
-                format!("restart it with -Djute.maxbuffer={allowed} in SOLR_OPTS"),
+                format!(
+                    "{url} has a jute.maxbuffer of {bytes}, so a larger file breaks the node's ZooKeeper \
+                     connection"
+                ),
+                format!("restart the node with -Djute.maxbuffer={allowed} in SOLR_OPTS"),
             ));
         }
 
@@ -89,10 +94,10 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
         findings.push(Finding::warning(
             SUBJECT,
             format!(
-                "live nodes are not listed: {}",
+                "live nodes are missing from the configuration: {}",
                 listed(&unlisted, NAMED_DETAILED_MAX)
             ),
-            "add them to `url` in [solr], so that their failed cores are seen and revived",
+            "add the nodes to `url` in [solr], so that treekeeper can detect and revive their failed cores",
         ));
     }
     findings.extend(health_finding(solr).await);
@@ -117,10 +122,10 @@ pub async fn chroot_fault(solr: &Solr, session: &Session) -> Option<String> {
         match SolrNode::fetch(solr, url).await {
             Ok(node) if node.is_below(chroot) => return None,
             Ok(node) => {
-                why = format!("the ZooKeeper of {url} is {}", node.zookeeper);
+                why = format!("{url} uses the ZooKeeper at {}", node.zookeeper);
                 break;
             }
-            Err(error) => why = format!("it seems to be within Solr's configsets, and {error}"),
+            Err(error) => why = format!("the chroot appears to be inside Solr's configsets, and {error}"),
         }
     }
     Some(
@@ -133,13 +138,13 @@ pub async fn chroot_fault(solr: &Solr, session: &Session) -> Option<String> {
 
 /// Checks that the login may request the URL of `[health]`, since a denial would fail every commit.
 async fn health_finding(solr: &Solr) -> Option<Finding> {
-    const CHECK: &str = "check `url` in [health], and the collection that it queries";
+    const CHECK: &str = "check `url` in [health] and the collection that the URL queries";
     let status = match solr.send(solr.health_url.clone()?, REQUEST_MAX).await {
         Ok(reply) => reply.status(),
         Err(error) => {
             return Some(Finding::fail(
                 SUBJECT,
-                format!("the health check got no response: {error}"),
+                format!("the health check received no response: {error}"),
                 CHECK,
             ));
         }
@@ -147,7 +152,7 @@ async fn health_finding(solr: &Solr) -> Option<Finding> {
     let text = format!("the health check responds with {status}");
     Some(match status.as_u16() {
         200..300 => Finding::ok(SUBJECT, text),
-        401 | 403 => Finding::fail(SUBJECT, text, "grant the user of [solr] the permission `read`"),
+        401 | 403 => Finding::fail(SUBJECT, text, "grant the permission `read` to the user in [solr]"),
         _ => Finding::fail(SUBJECT, text, CHECK),
     })
 }
@@ -163,10 +168,10 @@ async fn query_finding(solr: &Solr, url: &Address, collection: Option<String>) -
         Finding::warning(
             SUBJECT,
             format!(
-                "the login may not query {}, so search handlers are not checked after a reload",
+                "the login is not permitted to query {}, so search handlers are not checked after a reload",
                 probe.collection
             ),
-            "grant the user of [solr] the permission `read`, or set `check_handlers = false`",
+            "grant the permission `read` to the user in [solr], or set `check_handlers = false`",
         )
     })
 }

@@ -78,14 +78,18 @@ fn parse(entry: &str) -> Result<AclEntry, String> {
     let Some((scheme, id, letters)) =
         parts.filter(|(scheme, _, letters)| !scheme.is_empty() && !letters.is_empty())
     else {
-        return Err(format!("{entry:?}, which is not SCHEME:ID:PERMISSIONS"));
+        return Err(format!(
+            "the invalid entry {entry:?}: expected SCHEME:ID:PERMISSIONS"
+        ));
     };
     let permissions = acl::permissions(letters)
-        .ok_or_else(|| format!("{entry:?}: permissions must be letters from cdrwa"))?;
+        .ok_or_else(|| format!("the invalid entry {entry:?}: permissions must be letters from cdrwa"))?;
     match (scheme, id) {
-        ("world", id) if id != "anyone" => Err(format!("{entry:?}: the id for world must be anyone")),
+        ("world", id) if id != "anyone" => Err(format!(
+            "the invalid entry {entry:?}: the id for world must be anyone"
+        )),
         ("digest", id) if !id.contains(':') => Err(format!(
-            "{entry:?}: the id for digest must be USER:HASH, as `getAcl` shows it"
+            "the invalid entry {entry:?}: the id for digest must be USER:HASH, as shown by `getAcl`"
         )),
         _ => Ok(AclEntry::new(Identity::new(scheme, id), permissions)),
     }

@@ -163,7 +163,8 @@ impl Session {
     /// A lost session or the request deadline.
     pub async fn identities(&self) -> Result<Option<Vec<Identity>>, ZkError> {
         let request = async || Ok(self.request_identities().await);
-        self.repeat("asking for our identity at", "/", request).await
+        self.repeat("requesting this client's identity at", "/", request)
+            .await
     }
 
     pub(super) async fn request_identities(&self) -> Option<Vec<Identity>> {

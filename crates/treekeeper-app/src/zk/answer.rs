@@ -59,7 +59,7 @@ impl Session {
             } => ZkError::of(action, &path, &Error::Server(ErrorCode::InvalidAcl)),
             Fault::Contended { action, path, tries } => other(
                 about(action, &path),
-                format!("other clients changed it {tries} times in a row"),
+                format!("other clients changed the znode {tries} times in a row"),
             ),
             Fault::Refused { action, path, cause } => other(about(action, &path), cause.to_string()),
             Fault::NoChroot if self.chroot().is_empty() => ZkError::NoNode("/".to_owned()),
@@ -67,22 +67,23 @@ impl Session {
             Fault::Unexpected { action, path, reason } => other(about(action, &path), reason),
             Fault::CandidateGone { path } => other(
                 "taking the lock".to_owned(),
-                format!("another client deleted our lock entry {path}"),
+                format!("another client deleted this client's lock entry {path}"),
             ),
             Fault::Interrupted { action, tries } => ZkError::Breaks { action, tries },
             Fault::SessionUnusable { action } => ZkError::SessionLost(action),
             Fault::TooManyHosts { hosts, limit } => other(
                 "reading /hosts".to_owned(),
-                format!("{hosts} hosts, more than {limit}"),
+                format!("{hosts} hosts exceed the limit of {limit}"),
             ),
-            Fault::TooManyLinks { limit } => {
-                other("following links".to_owned(), format!("more than {limit} reads"))
-            }
+            Fault::TooManyLinks { limit } => other(
+                "following links".to_owned(),
+                format!("exceeded the limit of {limit} reads"),
+            ),
             // A check on the server sends the plan with a last operation that must fail, and it did not.
             Fault::ServerUntrustworthy => other(
-                "asking about the plan".to_owned(),
-                "the server applied a transaction that checks a missing znode; do not trust \
-                 this server"
+                "checking the plan".to_owned(),
+                "the server applied a transaction that should have failed its check on a missing znode; do \
+                 not trust this server"
                     .to_owned(),
             ),
         }

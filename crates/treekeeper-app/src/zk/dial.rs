@@ -21,7 +21,7 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
     let servers = client_options.servers.clone();
     let reason = match Client::connect(client_options).await {
         Ok(client) => return Ok(client),
-        Err(ConnectError::Ended(End::Expired)) => return Err(ZkError::SessionLost("opening it".to_owned())),
+        Err(ConnectError::Ended(End::Expired)) => return Err(ZkError::SessionLost("connecting".to_owned())),
         Err(ConnectError::Ended(End::AuthFailed))
             if let Some(Credentials::Kerberos(kerberos)) = &options.credentials =>
         {
@@ -30,7 +30,7 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
             return Err(rejected.map_or(ZkError::AuthFailed, ZkError::Sasl));
         }
         Err(ConnectError::Dial(DialError::Sasl(error))) => return Err(ZkError::Sasl(error)),
-        Err(ConnectError::Ended(end)) => return Err(ZkError::of_end(&end, "opening it".to_owned())),
+        Err(ConnectError::Ended(end)) => return Err(ZkError::of_end(&end, "connecting".to_owned())),
         Err(ConnectError::Dial(DialError::NoSubjectAltName { host })) => {
             return Err(ZkError::NoSubjectAltName { host });
         }

@@ -56,14 +56,14 @@ async fn try_listing(anonymous: &Session, acls: &BTreeMap<ZnodePath, Acl>) -> En
         .find(|(_, acl)| !admits_addresses(acl) && acl.possibly_granted_to(&[]) & READ == 0);
     if closed.is_none() {
         let Some(own) = identities(anonymous).await else {
-            return Enforcement::NotChecked("the server does not tell which `ip` entries apply".to_owned());
+            return Enforcement::NotChecked("the server does not report which `ip` entries apply".to_owned());
         };
         closed = acls
             .iter()
             .find(|(_, acl)| acl.possibly_granted_to(&own) & READ == 0);
     }
     let Some((path, _)) = closed else {
-        return Enforcement::NotChecked("the ACLs admit this machine without credentials".to_owned());
+        return Enforcement::NotChecked("the ACLs grant this machine access without credentials".to_owned());
     };
 
     match child_names(anonymous, path).await {

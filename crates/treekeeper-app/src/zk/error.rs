@@ -25,13 +25,15 @@ pub enum ZkError {
         tls: bool,
     },
     /// The servers respond but have no quorum.
-    #[error("the ZooKeeper servers at {} have no quorum: too few of them are running or can reach \
-         each other", printable(.0))]
+    #[error(
+        "the ZooKeeper servers at {} have no quorum: too few servers are running and connected to each other",
+        printable(.0)
+    )]
     NoQuorum(String),
     /// The server does not know a request that every sync needs.
     #[error(
-        "{0} failed: the server does not support this request; it is older than ZooKeeper 3.4, \
-         or is not ZooKeeper"
+        "{0} failed: the request is unsupported, so the server is older than ZooKeeper 3.4 or is not \
+         ZooKeeper"
     )]
     TooOld(String),
     /// The configuration is invalid.
@@ -40,20 +42,23 @@ pub enum ZkError {
     #[error("ZooKeeper refused the credentials")]
     AuthFailed,
     /// The servers admit only authenticated clients.
-    #[error("ZooKeeper requires authentication, and has closed the session")]
+    #[error("ZooKeeper closed the session because authentication is required")]
     AuthRequired,
     /// The SASL mechanism failed.
     #[error(transparent)]
     Sasl(SaslError),
     /// A server's certificate names no host in the way that TLS libraries require.
     #[error(
-        "the certificate of the ZooKeeper server {} needs a subjectAltName; a host name in the CN is not \
-         enough",
+        "the certificate of the ZooKeeper server {} must have a subjectAltName; a host name in the CN is not \
+         sufficient",
         printable(host)
     )]
     NoSubjectAltName { host: String },
     /// The servers refuse ephemeral znodes, without which there is no lock.
-    #[error("the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them")]
+    #[error(
+        "the ZooKeeper servers refuse ephemeral znodes: local sessions are enabled, but session upgrading is \
+         disabled"
+    )]
     LocalSessions,
     /// The servers are too old for persistent watches, or are ClickHouse Keeper.
     #[error("the servers do not support persistent watches")]
@@ -184,24 +189,23 @@ impl ZkError {
     fn remedy(&self) -> Option<Remedy> {
         let hint = match self {
             ZkError::Unreachable { tls: false, .. } => {
-                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, \
-                 and whether it requires TLS ([auth.tls])"
+                "check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); \
+                 if the server requires TLS, configure [auth.tls]"
             }
             ZkError::Unreachable { tls: true, .. } => {
-                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS \
-                 there, and that its certificate matches the host name and `ca` in [auth.tls]"
+                "check that a server accepts TLS at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); \
+                 the server's certificate must match the host name and `ca` in [auth.tls]"
             }
             ZkError::Denied { .. } => {
-                "grant the permission to treekeeper's identity, or configure an identity that \
-                 has it in [auth]"
+                "grant the permission to treekeeper's identity, or configure an authorized identity in [auth]"
             }
             ZkError::NoQuorum(_) => {
-                "start the missing servers, and check their logs; `status`, `tree` and `export` \
-                 can read from a server with readonlymode.enabled"
+                "start the missing servers and check their logs; `status`, `tree` and `export` can read from \
+                 a server with readonlymode.enabled"
             }
             ZkError::TooOld(_) => {
-                "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a \
-                 server lacks"
+                "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a server does not \
+                 support"
             }
             ZkError::Sasl(SaslError::Unavailable(_)) => {
                 "check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry \
@@ -221,7 +225,7 @@ impl ZkError {
                     "dns"
                 };
                 return Some(Remedy::custom(format!(
-                    "reissue the certificate, and pass `-ext SAN={kind}:{}` to keytool",
+                    "reissue the certificate with the keytool option `-ext SAN={kind}:{}`",
                     printable(host)
                 )));
             }
@@ -233,7 +237,7 @@ impl ZkError {
             }
             ZkError::NoChroot(path) => {
                 return Some(Remedy::custom(format!(
-                    "create it with `create {path} \"\"` in zkCli.sh or clickhouse-keeper-client, or \
+                    "create the chroot with `create {path} \"\"` in zkCli.sh or clickhouse-keeper-client, or \
                      correct the connection string"
                 )));
             }

@@ -40,7 +40,7 @@ pub async fn own_znodes(session: &Session, hosts: &ZnodePath) -> Result<Vec<OwnZ
         if found.len() + level.len() > ZNODES_MAX {
             return Err(ZkError::Other {
                 action: "listing treekeeper's own znodes".to_owned(),
-                reason: format!("there are more than {ZNODES_MAX}"),
+                reason: format!("the number of znodes exceeds the limit of {ZNODES_MAX}"),
             });
         }
         let covered = level
@@ -135,7 +135,7 @@ pub async fn probe_acl(session: &Session, parent: &ZnodePath, acl: &Acl) -> Resu
             set => set.map(|_| true),
         }
     };
-    session.repeat("trying the ACL on", path, probe).await
+    session.repeat("testing the ACL on", path, probe).await
 }
 
 /// Sets the ACL of each znode. A znode that has changed meanwhile, or that we may not change, is skipped, so the caller

@@ -32,8 +32,8 @@ impl Kerberos {
     /// Returns the error for a server that rejects our ticket. It may block on the KDC.
     pub(super) fn rejected(&self) -> SaslError {
         SaslError::Failed(self.about(
-            "ZooKeeper rejected the ticket; check that the server uses Kerberos, and that its keytab has the \
-             current key of its principal",
+            "ZooKeeper rejected the ticket; check that the server uses Kerberos and that its keytab contains \
+             the current key for the server principal",
         ))
     }
 
@@ -61,7 +61,7 @@ impl Kerberos {
             // The library blames the ticket cache, which only holds tickets obtained with the keytab.
             (Error::NoCredentials(_), Some(file)) => {
                 format!(
-                    "the keytab has no valid key for it; `klist -k {}` lists the keys",
+                    "the keytab has no valid key for this principal; `klist -k {}` lists the keys",
                     file.display()
                 )
             }
@@ -132,7 +132,7 @@ impl Exchange {
             (Err(Error::Unreachable(_)), None) => waiting.push(self.kerberos.clone()),
             (Ok(_), Some(place)) => {
                 waiting.swap_remove(place);
-                tracing::info!(target: NOTE, "{}", self.kerberos.about("got a ticket after the KDC was unreachable"));
+                tracing::info!(target: NOTE, "{}", self.kerberos.about("obtained a ticket; the KDC is reachable again"));
             }
             _ => {}
         }

@@ -68,8 +68,8 @@ impl Session {
             WARNED.call_once(|| {
                 tracing::warn!(
                     target: NOTE,
-                    "{} is more open than its parent, because ZooKeeper hides the digests in the parent's \
-                     ACL from this client; `acl harden` corrects that",
+                    "{} has a more permissive ACL than its parent, because ZooKeeper hides the parent's \
+                     digests from this client; `acl harden` corrects the ACL",
                     printable(path.as_str())
                 );
             });

@@ -65,7 +65,7 @@ impl Playground {
         }
         Err(ZkError::Other {
             action: about("deleting", &self.path),
-            reason: "another client keeps creating znodes there".to_owned(),
+            reason: "another client keeps creating znodes in the subtree".to_owned(),
         })
     }
 }

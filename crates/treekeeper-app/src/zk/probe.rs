@@ -213,7 +213,7 @@ pub async fn accepts_request_size(session: &Session, bytes: usize) -> Result<boo
         Err(error) => Err(ZkError::of("sending a large request to", "/", &error)),
         Ok(()) => Err(ZkError::Other {
             action: "sending a large request".to_owned(),
-            reason: format!("/ is at version {NO_VERSION}"),
+            reason: format!("/ unexpectedly has data version {NO_VERSION}"),
         }),
     }
 }

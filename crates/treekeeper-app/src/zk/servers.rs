@@ -18,7 +18,7 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
     let wrong = |why: String| {
         ZkError::Configuration(if connect.contains('@') {
             // The string most likely holds a password, which may contain any character.
-            "the connection string contains an @: credentials belong in [auth]".to_owned()
+            "the connection string must not contain @: credentials belong in [auth]".to_owned()
         } else {
             format!("the connection string {} {why}", quoted(connect))
         })
@@ -39,7 +39,7 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
     }
     if !chroot.is_empty() && ZnodePath::parse(chroot).is_err() {
         return Err(wrong(format!(
-            "has the chroot {}, which is not a path",
+            "contains the invalid chroot {}: expected a znode path",
             quoted(chroot)
         )));
     }
@@ -65,7 +65,7 @@ fn with_port(server: &str) -> Result<String, String> {
         .find(|it| it.is_whitespace() || ";|\\\"'@".contains(*it))
     {
         return Err(format!(
-            "has {}: separate servers with commas",
+            "contains the invalid character {}: separate servers with commas",
             quoted(&odd.to_string())
         ));
     }
@@ -73,7 +73,7 @@ fn with_port(server: &str) -> Result<String, String> {
     let is_bare = |text: &str| text.parse::<Ipv6Addr>().is_ok();
     if is_bare(server) || server.rsplit_once(':').is_some_and(|(host, _)| is_bare(host)) {
         return Err(format!(
-            "has {}: write an IPv6 address in brackets, as in [::1]:{PORT}",
+            "contains the invalid address {}: write an IPv6 address in brackets, as in [::1]:{PORT}",
             quoted(server)
         ));
     }
@@ -89,10 +89,13 @@ fn with_port(server: &str) -> Result<String, String> {
     match is_port && !host.is_empty() {
         true => Ok(server.to_owned()),
         false if is_number && !host.is_empty() => Err(format!(
-            "has {}: a port must be a number from 1 to 65535",
+            "contains the invalid address {}: the port must be a number from 1 to 65535",
             quoted(server)
         )),
-        false => Err(format!("has {}, which is not HOST:PORT", quoted(server))),
+        false => Err(format!(
+            "contains the invalid address {}: expected HOST:PORT",
+            quoted(server)
+        )),
     }
 }
 
@@ -154,22 +157,22 @@ mod tests {
             wrong.map(|text| split(text).map_or_else(|error| error.to_string(), |_| "nothing".to_owned()));
         insta::assert_snapshot!(refusals.join("\n"), @r#"
         no server in the connection string "/x"
-        the connection string "a//x" has the chroot "//x", which is not a path
+        the connection string "a//x" contains the invalid chroot "//x": expected a znode path
         the connection string "a/x,b/x" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot
-        the connection string "a:99999" has "a:99999": a port must be a number from 1 to 65535
-        the connection string "a:0" has "a:0": a port must be a number from 1 to 65535
-        the connection string "a:" has "a:", which is not HOST:PORT
-        the connection string ":2181" has ":2181", which is not HOST:PORT
-        the connection string "a:b" has "a:b", which is not HOST:PORT
-        the connection string "::1" has "::1": write an IPv6 address in brackets, as in [::1]:2181
-        the connection string "::1:2181" has "::1:2181": write an IPv6 address in brackets, as in [::1]:2181
+        the connection string "a:99999" contains the invalid address "a:99999": the port must be a number from 1 to 65535
+        the connection string "a:0" contains the invalid address "a:0": the port must be a number from 1 to 65535
+        the connection string "a:" contains the invalid address "a:": expected HOST:PORT
+        the connection string ":2181" contains the invalid address ":2181": expected HOST:PORT
+        the connection string "a:b" contains the invalid address "a:b": expected HOST:PORT
+        the connection string "::1" contains the invalid address "::1": write an IPv6 address in brackets, as in [::1]:2181
+        the connection string "::1:2181" contains the invalid address "::1:2181": write an IPv6 address in brackets, as in [::1]:2181
         the connection string "zk://a" begins with "zk": remove that prefix
-        the connection string "a:1;b:1" has ";": separate servers with commas
-        the connection string "a b" has " ": separate servers with commas
-        the connection string "a:1:2" has "a:1:2", which is not HOST:PORT
-        the connection string contains an @: credentials belong in [auth]
-        the connection string contains an @: credentials belong in [auth]
-        the connection string contains an @: credentials belong in [auth]
+        the connection string "a:1;b:1" contains the invalid character ";": separate servers with commas
+        the connection string "a b" contains the invalid character " ": separate servers with commas
+        the connection string "a:1:2" contains the invalid address "a:1:2": expected HOST:PORT
+        the connection string must not contain @: credentials belong in [auth]
+        the connection string must not contain @: credentials belong in [auth]
+        the connection string must not contain @: credentials belong in [auth]
         "#);
     }
 

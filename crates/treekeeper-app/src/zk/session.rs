@@ -79,7 +79,7 @@ impl Presence {
 }
 
 const NO_QUORUM: &str =
-    "the servers have no quorum: reading from one read-only server, whose data may be stale";
+    "the servers have no quorum; reading from a read-only server, so the data may be stale";
 /// The delay before a wait is reported to the user.
 const QUIET_MAX: Duration = Duration::from_millis(1_500);
 /// How long closing waits for the server.
@@ -184,7 +184,7 @@ impl Session {
         let warning = async {
             self.client.disconnected().await;
             tokio::time::sleep(QUIET_MAX).await;
-            tracing::warn!(target: NOTE, "the connection to ZooKeeper is lost; reconnecting");
+            tracing::warn!(target: NOTE, "the connection to ZooKeeper was lost; reconnecting");
             std::future::pending().await
         };
         tokio::select! {

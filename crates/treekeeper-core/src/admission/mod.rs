@@ -260,7 +260,7 @@ fn unreadable_pauses(
         // A changed ACL sends no event, so the daemon may have missed a pause since it last read the cluster.
         (Trigger::LeaderPoll(_), Some(fault), _) if request.mode == Mode::Apply => return Err(fault.into()),
         (Trigger::Promotion(_), Some(fault), Some(cluster)) => {
-            let why = format!("automatic syncs are held while the pauses are unreadable ({fault})");
+            let why = format!("automatic syncs are held until the pauses can be read ({fault})");
             return Ok(Some((why, LiftBlocker::UnreadStops(cluster.clone()))));
         }
         _ => {}

@@ -58,7 +58,10 @@ pub(super) fn check_recorded_stage(
         restrict_rollback_targets(ledger, gates);
     } else if !request.overrides.outside_stages {
         let stage = printable(&stage.name);
-        let why = format!("the cluster belongs to stage {stage}, which this configuration does not give it");
+        let why = format!(
+            "the cluster belongs to stage {stage}, but this configuration does not assign the cluster to \
+             that stage"
+        );
         gates.closed = Some((why, LiftBlocker::OutsideStages));
     }
     Ok(None)
@@ -121,7 +124,7 @@ pub(super) fn add_gates(
     {
         gates.withheld.push(Withheld {
             commit: commit.clone(),
-            why: "it was replaced during this sync".to_owned(),
+            why: "the commit was replaced during this sync".to_owned(),
             lift: LiftBlocker::FailedCommit,
         });
     }
@@ -133,7 +136,7 @@ fn withhold_rejected(ledger: &Ledger, gates: &mut Admission) {
     let rejected = ledger.verdicts.iter().filter(|verdict| verdict.is_rejected());
     gates.withheld.extend(rejected.map(|verdict| Withheld {
         commit: verdict.commit.clone(),
-        why: "it failed or was rolled back here".to_owned(),
+        why: "the commit failed or was rolled back in this cluster".to_owned(),
         lift: LiftBlocker::Promotion(None),
     }));
 }
@@ -147,7 +150,7 @@ fn withhold_failed(ledger: &Ledger, gates: &mut Admission) {
     gates.withheld.extend(failed.map(|verdict| Withheld {
         commit: verdict.commit.clone(),
         why: format!(
-            "it failed here before: {}",
+            "the commit already failed in this cluster: {}",
             printable(verdict.reason.as_deref().unwrap_or_default())
         ),
         lift: LiftBlocker::FailedCommit,

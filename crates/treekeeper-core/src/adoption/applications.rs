@@ -92,7 +92,7 @@ const fn state_only(
 
 /// Another repository manages this home, and only its state says which znodes hold decrypted data.
 pub(super) static TREEKEEPER: Application = state_only(
-    "treekeeper manages it through a chroot",
+    "treekeeper manages this subtree through a chroot",
     &[(Below, "treekeeper/state")],
     "",
 );
@@ -148,7 +148,7 @@ static APPLICATIONS: [Application; 17] = [
     state_only("Dubbo's metadata center", &[(Recognized(is_dubbo_metadata), "")], ""),
     // Each child is the context of an application, or of one of its profiles.
     Application {
-        reason: "not a context of Spring Cloud",
+        reason: "not a Spring Cloud context",
         system: System::Spring,
         signatures: &[
             (Top("config"), ""), (Named("config"), "application/*"), (Named("config"), "*,*/*"),

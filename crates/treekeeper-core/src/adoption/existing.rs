@@ -180,12 +180,12 @@ fn copy_warning(configset: &ZnodePath, nearest: &Comparison) -> String {
     let directory = &nearest.directory.path;
     let why = match nearest.differing.as_slice() {
         [] if directory == "." => "is the top of the repository".to_owned(),
-        [] => "is not the only directory with its files".to_owned(),
-        files => format!("differs from it in {}", listed(files, NAMED_BRIEF_MAX)),
+        [] => "is not the only directory that contains the configset's files".to_owned(),
+        files => format!("differs from the configset in {}", listed(files, NAMED_BRIEF_MAX)),
     };
     let warning = format!(
-        "{configset} was copied, because {directory} {why}; edits of {directory} do not reach it until \
-         you mount that and delete the copy"
+        "{configset} was copied, because {directory} {why}; changes in {directory} do not affect the \
+         configset until you mount the directory and delete the copy"
     );
     printable(&warning).into_owned()
 }

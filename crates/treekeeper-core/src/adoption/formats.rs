@@ -83,17 +83,17 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         // The new repository must pass its own rules, so a rule has to exclude every znode that fails.
         let is_for_later_rules = kind.is_some() && (top.name() == "config" || !found.is_empty());
         let has_rule = (is_for_later_rules || failed.len() < found.len()) && is_expressible;
-        let expected = kind.map_or_else(|| format.to_string(), |_| "a valid rule of Dubbo".to_owned());
+        let expected = kind.map_or_else(|| format.to_string(), |_| "a valid Dubbo rule".to_owned());
 
         let consequence = if has_rule {
-            "the rule excludes it".to_owned()
+            "the validation rule excludes this znode".to_owned()
         } else {
-            format!("there is no rule for {glob}")
+            format!("there is no validation rule for {glob}")
         };
         unchecked.extend(
             failed
                 .iter()
-                .map(|it| Skipped::new(it, &format!("it is not {expected}; {consequence}"))),
+                .map(|it| Skipped::new(it, &format!("the data is not {expected}; {consequence}"))),
         );
         if has_rule {
             rules.push(FormatRule {

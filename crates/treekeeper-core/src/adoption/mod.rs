@@ -76,7 +76,10 @@ impl Skipped {
     fn suspected(path: &ZnodePath, evidence: &str, parts: Vec<ZnodePath>) -> Skipped {
         Skipped {
             kind: SkipKind::Suspected(parts),
-            ..Skipped::new(path, &format!("it looks like an application's state: {evidence}"))
+            ..Skipped::new(
+                path,
+                &format!("the subtree appears to be an application's state: {evidence}"),
+            )
         }
     }
 }

@@ -19,7 +19,7 @@ use super::{FormatRule, SkipKind, Skipped, Survey, System, formats, key_values, 
 /// ZooKeeper appends this many digits to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
 
-const DECRYPTED: &str = "it holds data that treekeeper decrypted";
+const DECRYPTED: &str = "the znode contains data that treekeeper decrypted";
 
 /// How a subtree is kept in the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,7 +117,7 @@ impl Adopter<'_> {
         } = candidate;
         let top = tree
             .find(&path)
-            .ok_or_else(|| Skipped::new(&path, "it was deleted during the scan"))?;
+            .ok_or_else(|| Skipped::new(&path, "the znode was deleted during the scan"))?;
 
         let mut adopted = AdoptedSubtree::new(path, system);
         adopted.ignored = foreign;
@@ -202,7 +202,7 @@ pub fn unsearched_files(top: &ZnodePath, files: &[(String, SharedBytes)]) -> Vec
     let warning = |(name, _): &(String, SharedBytes)| {
         let path = format!("{top}/{name}");
         let path = printable(path.trim_end_matches('/'));
-        format!("{path} cannot be unpacked: check it for passwords before you commit")
+        format!("{path} cannot be unpacked: check the file for passwords before you commit")
     };
     files
         .iter()
@@ -215,7 +215,7 @@ pub fn unsearched_files(top: &ZnodePath, files: &[(String, SharedBytes)]) -> Vec
 fn check_has_values(tree: &LiveTree, top: NodeId, system: System) -> Result<(), Skipped> {
     let path = tree.path(top);
     if tree.content(top).is_unread() {
-        return Err(Skipped::new(&path, "its ACL does not allow reading it"));
+        return Err(Skipped::new(&path, "the znode's ACL denies read access"));
     }
     let is_transient =
         |id: NodeId| tree.content(id).ephemeral_owner.is_some() || sequence_prefix(tree.name(id)).is_some();
@@ -223,7 +223,7 @@ fn check_has_values(tree: &LiveTree, top: NodeId, system: System) -> Result<(), 
     if system == System::Solr && layout::is_placeholder(tree, top) {
         return Err(Skipped::new(
             &path,
-            "Solr's placeholder, which its Security API fills",
+            "the znode is a placeholder that Solr's Security API fills",
         ));
     }
     if tree.walk_from(top).any(has_data) {
@@ -241,7 +241,7 @@ fn check_has_values(tree: &LiveTree, top: NodeId, system: System) -> Result<(), 
     // Empty directories beside a known application are most likely its own.
     let is_nested = system == System::Other && tree.parent(top) != tree.root();
     if is_nested || tree.children(top).is_empty() {
-        return Err(Skipped::new(&path, "it is empty"));
+        return Err(Skipped::new(&path, "the subtree is empty"));
     }
     Ok(())
 }
@@ -292,7 +292,7 @@ impl AdoptedSubtree {
             .collect();
         self.ignored.extend(lists.into_iter().map(|path| Skipped {
             path,
-            reason: "a member of this list is left out; adopt it only as a whole".to_owned(),
+            reason: "an item of this list is excluded; adopt the list only as a whole".to_owned(),
             kind: SkipKind::Other,
         }));
     }
@@ -356,7 +356,7 @@ impl AdoptedSubtree {
                 sequences.insert(glob);
             } else if node.is_unread() {
                 self.ignored
-                    .push(Skipped::new(&path, "its ACL does not allow reading it"));
+                    .push(Skipped::new(&path, "the znode's ACL denies read access"));
             } else if (adopter.is_decrypted)(&path) {
                 self.ignored.push(Skipped::new(&path, DECRYPTED));
             } else if !node.data.is_empty()
@@ -370,7 +370,7 @@ impl AdoptedSubtree {
                 && id != top
                 && let Some(count) = unknown::rewrites(tree, id)
             {
-                let evidence = format!("it was rewritten {count} times");
+                let evidence = format!("the znode was rewritten {count} times");
                 self.ignored
                     .push(Skipped::suspected(&path, &evidence, Vec::new()));
             } else {

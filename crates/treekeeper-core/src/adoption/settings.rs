@@ -74,7 +74,7 @@ impl Additions {
                 let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));
                 let _ = write!(
                     text,
-                    "# These are invalid, and not checked.\nexclude = [\n{}]\n",
+                    "# These znodes are invalid and are not checked.\nexclude = [\n{}]\n",
                     lines.collect::<String>()
                 );
             }
@@ -115,35 +115,35 @@ fn uptake(root: &AdoptedSubtree) -> &'static str {
     let is_traefik =
         root.path.names().any(|name| name == "traefik") || root.files.iter().any(|(name, _)| is_route(name));
     match root.system {
-        System::Solr if root.path.name() == "security.json" => "Solr applies a change at once.",
+        System::Solr if root.path.name() == "security.json" => "Solr applies changes immediately.",
         System::Solr if root.path.name() == "solr.xml" => {
-            "Solr reads this only at startup: restart it after a change."
+            "Solr reads this file only at startup: restart Solr after a change."
         }
         System::Solr => {
-            "Solr takes a change when its collections are reloaded, which [solr] in the machine \
-             configuration does."
+            "Solr applies a change when its collections are reloaded; [solr] in the machine configuration \
+             automates the reload."
         }
         System::Patroni => {
-            "Patroni applies a change in its next loop, and only logs a value that it refuses: add a \
-             [health] check."
+            "Patroni applies a change in its next loop. A rejected value is only logged, so add a [health] \
+             check."
         }
         System::ClickHouse => {
-            "ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a \
+            "ClickHouse reloads a change immediately. A rejected configuration is only logged, so add a \
              [health] check."
         }
         System::Dubbo => {
-            "Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change."
+            "Dubbo applies rules immediately. It reads dubbo.properties only at startup, so restart the \
+             application after you change that file."
         }
         System::Spring => {
             "Spring refreshes once for each changed znode; beans outside its refresh scope need a restart."
         }
         System::Other if is_traefik => {
-            "Traefik notices only changes of its root's children: restart it with [[after_sync]].\n\
-             # Its lists need numbered keys, such as servers/0/url."
+            "Traefik detects changes only in its root's children: restart Traefik with [[after_sync]].\n# \
+             Traefik's lists require numbered keys, such as servers/0/url."
         }
         System::Other => {
-            "A sync only writes these znodes: check whether their application watches them, or needs a \
-             restart."
+            "A sync only writes these znodes: check whether the application watches them or needs a restart."
         }
     }
 }

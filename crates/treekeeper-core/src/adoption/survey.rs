@@ -311,7 +311,7 @@ impl Roles<'_> {
         let foreign = |below: NodeId| match self.roles.get(&below)? {
             Role::State(reason) => Some(Skipped::state(&tree.path(below), reason)),
             _ => (self.homes.contains(&below) && below != id)
-                .then(|| Skipped::new(&tree.path(below), "it belongs to a known application")),
+                .then(|| Skipped::new(&tree.path(below), "the subtree belongs to a known application")),
         };
         let foreign = tree.walk_from(id).filter_map(foreign).chain(written).collect();
         division.candidates.push(Candidate {
@@ -349,7 +349,7 @@ impl Roles<'_> {
             division.skipped.truncate(skipped);
             division.skipped.push(Skipped::state(
                 &path.join("*"),
-                &format!("{reason}, except what is managed"),
+                &format!("{reason}, except for the managed znodes"),
             ));
         }
     }

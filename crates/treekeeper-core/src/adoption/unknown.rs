@@ -40,7 +40,7 @@ pub(super) fn evidence(tree: &LiveTree, top: NodeId) -> Option<String> {
     let mut state = values.iter().filter(is_state);
     let first = *state.next()?;
     let why = rewrites(tree, first).map_or_else(
-        || "holds binary data".to_owned(),
+        || "contains binary data".to_owned(),
         |count| format!("was rewritten {count} times"),
     );
     ((1 + state.count()) * SHARE >= values.len()).then(|| format!("{} {why}", tree.path(first).as_str()))

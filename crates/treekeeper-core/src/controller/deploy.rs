@@ -132,7 +132,7 @@ async fn roll_back<S: Service>(
     for member in &verdicts.members {
         if let Some(Unavailable::Unreadable(why)) = &member.unavailable {
             receipt.warnings.push(format!(
-                "it is unknown whether the target has failed in {}: {why}",
+                "cannot determine whether the target failed in {}: {why}",
                 member.name
             ));
         }

@@ -70,7 +70,7 @@ pub(super) async fn apply<S: Service>(
     if !matches!(ending, Ending::Stopped { .. }) {
         let why = Conclusion::of_intervention(&ending, &[]).result;
         return Err(Problem::error(format!(
-            "cannot apply the stop of several clusters: {why}"
+            "cannot apply the stop that was requested for several clusters: {why}"
         )));
     }
 

@@ -114,7 +114,7 @@ pub(super) async fn finish_forced<S: Service>(service: &S, receipt: &mut Receipt
         && let Err(problem) = forgive(run.connection.session(), receipt).await
     {
         service.remember(receipt);
-        receipt.follow_up.end = FollowUpEnd::Owed(format!("cannot lift the commit's failure: {problem}"));
+        receipt.follow_up.end = FollowUpEnd::Owed(format!("cannot clear the commit's failure: {problem}"));
         return;
     }
     finish(service, receipt, Backlog::Run, run).await;

@@ -164,7 +164,7 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
             _ => &deployed,
         };
         Problem::absent(format!(
-            "the history has only {deployments} before {deployed:.12}, not {steps}"
+            "the history contains only {deployments} before {deployed:.12}, but the rollback requires {steps}"
         ))
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)
@@ -191,7 +191,7 @@ fn counted_back(steps: usize, commit: &str, history: &[HistoryRecord]) -> Option
         return None;
     }
 
-    let mut warning = format!("counted back {steps} deployments, to {commit:.12}");
+    let mut warning = format!("the target is {steps} deployments back, at {commit:.12}");
     if let Some(row) = history.iter().find(|row| row.number == steps as u64)
         && let Ok(entry) = &row.entry
     {

@@ -23,7 +23,7 @@ pub const EXITS: [ExitMeaning; 13] = [
     of(8, "the outcome is unknown"),
     of(
         9,
-        "the deployment failed in its reload, its health check or on a host",
+        "the deployment failed during a reload, during the health check, or on a host",
     ),
     of(64, "usage error"),
     of(130, "interrupted by SIGINT (Ctrl-C)"),

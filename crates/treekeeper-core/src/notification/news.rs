@@ -220,8 +220,9 @@ impl NotifiedState {
         let rewind = report.reading()?.observation.records.rewind.partial()?.as_ref()?;
         let is_new = self.rewound_at.replace(rewind.noticed_at) != Some(rewind.noticed_at);
         let is_paused = report.known.pauses().iter().any(Pause::is_of_a_rewind);
-        (is_new && is_paused)
-            .then(|| format!("{REWOUND}. Automatic syncs and self-healing are paused until you resume them."))
+        (is_new && is_paused).then(|| {
+            format!("{REWOUND}. Automatic syncs and self-healing are paused until you end the pauses.")
+        })
     }
 
     /// Returns the new events of verdicts and approvals, and records them as notified.

@@ -100,7 +100,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
             (Progress::Failure, verdict.as_deref().unwrap_or_default())
         }
         true if report.has(Kind::Reloading) || report.has(Kind::ReloadDelayed) => {
-            (Progress::Pending, "Deployed; its reload is owed.")
+            (Progress::Pending, "Deployed; a reload is owed.")
         }
         true if until == Until::Applied => (Progress::Success, "Deployed."),
         true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
@@ -109,7 +109,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         }
         true if report.has(Kind::HostsConverging) => (Progress::Pending, "Deployed; hosts are converging."),
         true if state == Some(VerdictState::Watching) => {
-            (Progress::Pending, "Deployed; its health is being watched.")
+            (Progress::Pending, "Deployed; monitoring the cluster's health.")
         }
         true if report.hosts().is_empty() => (Progress::Success, "Deployed."),
         true => (Progress::Success, "Deployed to all hosts."),

@@ -141,7 +141,7 @@ fn each_event_is_sent_once_when_it_begins() {
     2-contested: Another client keeps changing /a after every heal.
     ");
     state = with_hosts(None, Vec::new());
-    insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by a host or by hand. Next: once its cause is resolved, lift the stop: `treekeeper resume`");
+    insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by a host or a manual edit. Next: once the cause is resolved, lift the stop: `treekeeper resume`");
     state = report(OLD);
     insta::assert_snapshot!(said(&state), @"4-resumed: The cluster is no longer stopped.");
     state.is_stalled = true;

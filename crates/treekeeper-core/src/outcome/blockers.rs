@@ -103,7 +103,7 @@ fn cut(mut lines: Vec<String>, command: &str) -> Vec<String> {
     let rest = lines.len().saturating_sub(ERRORS_SHOWN_MAX);
     if rest > 0 {
         lines.truncate(ERRORS_SHOWN_MAX);
-        lines.push(format!("and {rest} more: `{command}` lists them all"));
+        lines.push(format!("and {rest} more: `{command}` shows the full list"));
     }
     lines
 }

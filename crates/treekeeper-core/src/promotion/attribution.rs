@@ -181,7 +181,7 @@ impl FailedChange {
         let line = |change| format!("{}: {}", self.name_of(change), change.listed_znodes());
         let mut lines: Vec<String> = changes.iter().take(lines_max).map(line).collect();
         if changes.len() > lines_max {
-            lines.push(format!("further commits in {}", self.range()));
+            lines.push(format!("more commits in {}", self.range()));
         }
         lines
     }

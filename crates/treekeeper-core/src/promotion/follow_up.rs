@@ -75,7 +75,7 @@ impl Ledger {
             && verdict.no_rollback.is_some();
         is_refused.then(|| {
             format!(
-                "reverting the drift would bring back the refused files of {:.12}",
+                "reverting the drift would restore the files of {:.12}, which the application refused",
                 verdict.commit
             )
         })

@@ -52,17 +52,17 @@ pub enum LedgerChange {
 pub enum CommitActionError {
     #[error("the stage does not require approvals")]
     NotRequired,
-    #[error("it is not newer than the deployed commit")]
+    #[error("the commit is not newer than the deployed commit")]
     NotNewer,
     #[error("{0}")]
     Gate(Box<Wait>),
-    #[error("every cluster already has it or a newer commit")]
+    #[error("every cluster already has this commit or a newer one")]
     Everywhere,
-    #[error("it has neither failed nor been rejected")]
+    #[error("the commit did not fail and was not rejected")]
     NotRejected,
-    #[error("the newer commit {0:.12} has failed or was rolled back after it")]
+    #[error("the newer commit {0:.12} failed or was rolled back in the meantime")]
     Replaced(Revision),
-    #[error("only a new commit can help: it {0}")]
+    #[error("a new commit is required: this commit {0}")]
     Final(Box<Rejection>),
 }
 

@@ -79,7 +79,7 @@ impl fmt::Display for Rejection {
             ),
             Cause::SameChange { description } => write!(
                 formatter,
-                "still has {}, which failed in {cluster}",
+                "still contains {}, which failed in {cluster}",
                 printable(description)
             ),
             Cause::Withdrawn { by, reason } => {

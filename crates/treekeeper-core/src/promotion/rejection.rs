@@ -60,7 +60,7 @@ impl Rejection {
             return None;
         }
         (self.is_failure() || self.is_withdrawal())
-            .then(|| format!("it still has {:.12}, which {self}", self.commit))
+            .then(|| format!("the cluster still has {:.12}, which {self}", self.commit))
     }
 }
 
@@ -245,7 +245,7 @@ impl Facts {
         let mut names: Vec<String> = all.filter(Rejection::is_failure).map(|it| it.cluster).collect();
         names.sort();
         names.dedup();
-        let failure = (!names.is_empty()).then(|| format!("has failed in {}", listed(&names, NAMED_MAX)));
+        let failure = (!names.is_empty()).then(|| format!("failed in {}", listed(&names, NAMED_MAX)));
         let what = failure.or_else(|| withdrawal.map(Rejection::to_string))?;
         Some(printable(&format!("{commit:.12} {what}")).into_owned())
     }

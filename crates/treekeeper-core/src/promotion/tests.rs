@@ -199,7 +199,7 @@ fn approval_admits_only_a_newer_commit_that_passed_the_previous_stage() {
     );
     prod(&mut facts).needs_approval = true;
     assert_eq!(aims(&facts, 0), "prod-1: 4, but stage prod requires an approval");
-    assert_snapshot!(grant(&mut facts, Grant::Approve, '5').unwrap_err(), @"it has not passed stage dev");
+    assert_snapshot!(grant(&mut facts, Grant::Approve, '5').unwrap_err(), @"the commit has not passed stage dev");
     assert_eq!(
         grant(&mut facts, Grant::Approve, '2'),
         Err(CommitActionError::NotNewer)
@@ -262,16 +262,21 @@ fn manual_sync_is_subject_to_the_promotion_gates() {
         )
     };
     assert_eq!([None, Some('1'), Some('3')].map(asked), ["3 ", "1 ", "3 "]);
-    assert_eq!(asked(Some('4')), "4 it has not passed stage dev");
-    assert_eq!(asked(Some('2')), "2 stage prod is on 333333333333");
-    assert_eq!(asked(Some('9')), "9 it is not on the branch");
+    assert_eq!(asked(Some('4')), "4 the commit has not passed stage dev");
+    assert_eq!(
+        asked(Some('2')),
+        "2 stage prod targets another commit, 333333333333"
+    );
+    assert_eq!(asked(Some('9')), "9 the commit is not on the branch");
 }
 
 #[test]
 fn max_parallel_counts_busy_clusters_and_skips_unreachable_clusters() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+", "1+ 2", "1+ 2+"]);
     prod(&mut facts).max_parallel = Some(2);
-    assert!(aims(&facts, 0).starts_with("prod-1: 2; prod-2: 2, but the stage deploys to 2"));
+    assert!(
+        aims(&facts, 0).starts_with("prod-1: 2; prod-2: 2, but the stage limits parallel deployments to 2")
+    );
     facts.members[1].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
     assert!(aims(&facts, 0).ends_with("; prod-2: 2"));
 }
@@ -283,7 +288,7 @@ fn cluster_approved_first_still_waits_for_its_turn() {
     let unapproved = facts.members[1].clone();
     grant(&mut facts, Grant::Approve, '2').unwrap();
     facts.members[1] = unapproved;
-    assert!(aims(&facts, 1).ends_with("other clusters are first"));
+    assert!(aims(&facts, 1).ends_with("other clusters are ahead in the queue"));
     assert!(aims(&facts, 15).ends_with("prod-2: 2"));
 }
 
@@ -334,7 +339,7 @@ fn time_without_health_checks_does_not_count_toward_the_soak() {
     check(&mut ledger, Ok(()), [0, 10, 9_000]);
     assert_eq!(
         ledger.verdicts[0].sentence(),
-        "111111111111 is healthy, with 40s to go"
+        "111111111111 is healthy, with 40s remaining"
     );
     check(&mut ledger, Err("it is down"), [9_010]);
     check(&mut ledger, Ok(()), [9_020, 9_030, 9_040, 9_050]);
@@ -355,7 +360,7 @@ fn commit_without_changes_needs_only_the_remaining_soak() {
     assert_eq!(after("1+", &[], false), "222222222222 has passed");
     assert_eq!(
         after("1", &[0, 10, 20], false),
-        "222222222222 is healthy, with 40s to go"
+        "222222222222 is healthy, with 40s remaining"
     );
     assert_eq!(after("1!", &[], false), "222222222222 has not been checked yet");
     assert_eq!(after("1+", &[], true), "222222222222 has not been checked yet");

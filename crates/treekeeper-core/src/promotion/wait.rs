@@ -8,19 +8,19 @@ use super::records::Rejection;
 /// A reason why a cluster may not deploy a commit now; `Display` is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Wait {
-    #[error("it is not on the branch")]
+    #[error("the commit is not on the branch")]
     OffBranch,
-    #[error("it has not passed stage {stage}")]
+    #[error("the commit has not passed stage {stage}")]
     NotPassed { stage: String },
-    #[error("it {0}")]
+    #[error("the commit {0}")]
     Rejected(Rejection),
-    #[error("{cluster} was stopped before it passed there")]
+    #[error("{cluster} was stopped before the commit passed there")]
     Stopped { cluster: String },
-    #[error("its tree has not been compared yet with those that are held back in {cluster}")]
+    #[error("the commit's tree has not yet been compared with the trees that are held back in {cluster}")]
     Comparison { cluster: String },
     #[error("stage {stage} requires an approval")]
     Approval { stage: String },
-    #[error("stage {stage} is on {commit:.12}")]
+    #[error("stage {stage} targets another commit, {commit:.12}")]
     OtherCommit { stage: String, commit: Revision },
     #[error("stage {stage} has already rejected a newer commit")]
     Outdated { stage: String },
@@ -31,11 +31,14 @@ pub enum Wait {
         until: Timestamp,
         reason: Option<String>,
     },
-    #[error("the stage deploys to {limit} at a time, and other clusters are first")]
+    #[error("the stage limits parallel deployments to {limit}, and other clusters are ahead in the queue")]
     Turn { limit: usize },
-    #[error("its turn could not be recorded in a majority of {}", names.join(", "))]
+    #[error("the cluster's turn could not be recorded in a majority of {}", names.join(", "))]
     Witnesses { names: Vec<String> },
-    #[error("{cluster} may store a stop for this cluster, and its pauses are unreadable ({why})")]
+    #[error(
+        "cannot determine whether {cluster} stores a stop for this cluster: the pauses there are unreadable \
+         ({why})"
+    )]
     UnreadStops { cluster: String, why: String },
 }
 

@@ -163,10 +163,10 @@ impl Ledger {
             verdict.differs = match paths {
                 Ok([]) => None,
                 Ok(paths) => Some(format!(
-                    "another client has changed {} since the sync",
+                    "another client changed {} after the sync",
                     listed(paths, NAMED_MAX)
                 )),
-                Err(why) => Some(format!("its znodes cannot be compared: {why}")),
+                Err(why) => Some(format!("the commit's znodes cannot be compared: {why}")),
             }
             .as_deref()
             .map(shortened);
@@ -221,7 +221,7 @@ impl Ledger {
             Err(reason) if verdict.failures >= rules.failures => verdict.fail(reason, rules),
             Err(reason) if u64::from(failed_checks) >= rules.failed_checks_max() => {
                 verdict.fail(
-                    &format!("{failed_checks} checks have failed, and in the last {reason}"),
+                    &format!("{failed_checks} checks failed (last failure: {reason})"),
                     rules,
                 );
             }
@@ -282,7 +282,8 @@ impl Verdict {
         let commit = &self.commit;
         let reason = self.reason.as_deref().unwrap_or_default();
         // `left` lists the commit's top-level znodes that the rollback did not remove.
-        let left = (!self.left.is_empty()).then(|| format!(", which left {}", listed(&self.left, NAMED_MAX)));
+        let left = (!self.left.is_empty())
+            .then(|| format!(", which did not remove {}", listed(&self.left, NAMED_MAX)));
         let back = self
             .rolled_back_to
             .as_ref()
@@ -296,7 +297,7 @@ impl Verdict {
             (VerdictState::RolledBack, back, _) => format!("{commit:.12}{}", back.unwrap_or_default()),
             (VerdictState::Failed, Some(back), _) => format!("{commit:.12} failed and{back}: {reason}"),
             (VerdictState::Failed, None, Some(why)) => {
-                format!("{commit:.12} failed: {reason}; it was not rolled back at the time: {why}")
+                format!("{commit:.12} failed: {reason}; the commit was not rolled back at the time: {why}")
             }
             (VerdictState::Failed, None, None) => format!("{commit:.12} failed: {reason}"),
             (VerdictState::Watching, ..) if obstacle.is_some() => format!(
@@ -307,7 +308,7 @@ impl Verdict {
                 format!("{commit:.12} is unhealthy: {reason}")
             }
             (VerdictState::Watching, ..) if self.watch.awaits_recovery => {
-                format!("{commit:.12} is waiting for the recovery after the rollback")
+                format!("{commit:.12} is waiting for the cluster to recover after the rollback")
             }
             // A proven commit has the tree of one that has passed.
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {
@@ -317,7 +318,7 @@ impl Verdict {
                 format!("{commit:.12} is waiting for its next health check")
             }
             (VerdictState::Watching, ..) if self.watch.is_counting => {
-                format!("{commit:.12} is healthy, with {} to go", self.time_left())
+                format!("{commit:.12} is healthy, with {} remaining", self.time_left())
             }
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
         };
@@ -331,7 +332,7 @@ impl Verdict {
         let text = match &self.still_unhealthy {
             Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
             None if self.overdue && self.state == VerdictState::Watching => {
-                format!("{text}; the stage's timeout has ended without a verdict")
+                format!("{text}; the stage's timeout expired without a verdict")
             }
             None => text,
         };

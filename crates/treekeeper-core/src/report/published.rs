@@ -201,7 +201,7 @@ mod tests {
         };
         let done = monitor::Status::parse("0 1 v1 done");
         let found = monitor::host(&cluster, "a", done, thresholds, jiff::Timestamp::UNIX_EPOCH);
-        assert_eq!(found.text, "No permission to read the version of the host");
+        assert_eq!(found.text, "No permission to read the host's version");
     }
 
     #[test]

@@ -45,7 +45,7 @@ pub enum Condition {
     StillUnhealthy(Box<Verdict>),
     /// An application refuses the live files, which has not failed a commit.
     Unloaded(StepFailure),
-    /// ALL STOP is set, by a host or by hand if there is no note.
+    /// ALL STOP is set, by a host or manually if there is no note.
     Stopped(Option<StopNote>),
     /// Other clusters store a stop that this one has not applied yet.
     StopDue,
@@ -242,9 +242,11 @@ impl Condition {
             | Self::Overdue(verdict)
             | Self::Watching(verdict) => verdict.sentence(),
             Self::Unloaded(failure) => failure.to_string(),
-            Self::SearchFails { .. } => "a search handler fails".to_owned(),
+            Self::SearchFails { .. } => "a search handler is failing".to_owned(),
             Self::Stopped(_) => "the cluster is stopped".to_owned(),
-            Self::StopDue => "a stop is stored for it, which is applied before its next sync".to_owned(),
+            Self::StopDue => {
+                "a stop is stored for this cluster and will be applied before the next sync".to_owned()
+            }
             Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),
             Self::Drifted { counts, .. } => {
                 format!(
@@ -271,7 +273,7 @@ impl Condition {
                 why.as_ref(),
             ),
             Self::Undeployed | Self::NeverSynced => "no commit is deployed".to_owned(),
-            Self::VersionChanged => "the version has been changed manually".to_owned(),
+            Self::VersionChanged => "the cluster version was changed manually".to_owned(),
             Self::Released(commit) => format!("{commit:.12} is not deployed yet"),
             Self::Incomparable(why) => format!("the tree cannot be compared: {why}"),
             Self::NoRepository => Self::Incomparable(UnknownDrift::NoRepository).message(),
@@ -283,13 +285,13 @@ impl Condition {
                 is_announced: true,
             } => {
                 format!(
-                    "the copy's version {commit:.12} is not deployed on {}",
+                    "the restored commit {commit:.12} is not deployed on {}",
                     listed(hosts, NAMED_MAX)
                 )
             }
             Self::HostsHolding { hosts, commit, .. } => {
                 format!(
-                    "{REWOUND}, so its version {commit:.12} is not deployed on {}",
+                    "{REWOUND}, so the restored commit {commit:.12} is not deployed on {}",
                     listed(hosts, NAMED_MAX)
                 )
             }
@@ -300,11 +302,13 @@ impl Condition {
                 _ => format!("{commit:.12} is not deployed yet: {wait}"),
             },
             Self::Ungated(commit) => {
-                format!("{commit:.12} was deployed outside the stages, without their gates")
+                format!("{commit:.12} was deployed outside the stages, bypassing their gates")
             }
-            Self::HostsAtFault => "the hosts have failed on the rollback's target too".to_owned(),
+            Self::HostsAtFault => "the hosts also failed to deploy the rollback's target".to_owned(),
             Self::NoDaemon(daemon) => daemon.presence.message().to_owned(),
-            Self::Reverted => "the next commit brings back nothing that was rolled back".to_owned(),
+            Self::Reverted => {
+                "the next commit does not reintroduce any change that was rolled back".to_owned()
+            }
             Self::Locked => "the cluster lock is held".to_owned(),
             Self::Standby => "another replica is the leader".to_owned(),
         }
@@ -316,7 +320,7 @@ impl FailedTree {
         let message = match &self.cause {
             Cause::Verdict(verdict) => verdict.sentence(),
             Cause::Hosts(hosts) => format!(
-                "the hosts were to deploy {:.12}, which failed on {}",
+                "the deploy of {:.12} failed on {}",
                 self.commit,
                 listed(hosts, NAMED_MAX)
             ),
@@ -343,7 +347,7 @@ impl FailedTree {
             Cause::Verdict(verdict) => {
                 let reason = verdict.reason.clone().unwrap_or_default();
                 match &verdict.no_rollback {
-                    Some(why) => format!("{reason}; it was not rolled back at the time: {why}"),
+                    Some(why) => format!("{reason}; the commit was not rolled back at the time: {why}"),
                     None => reason,
                 }
             }

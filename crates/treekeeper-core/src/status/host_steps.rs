@@ -16,11 +16,11 @@ pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
     let names = listed(&broken.failure.hosts, NAMED_MAX);
     let resume = |text| Step::new(Decide, text).running(Action::Resume(ResumeBody::default()));
     let mut steps = vec![match (broken.has_stopped, broken.enrolled.is_empty()) {
-        (true, false) => resume(format!("repair {names}, and then lift the stop")),
+        (true, false) => resume(format!("repair {names}, then lift the stop")),
         (true, true) => resume(format!(
-            "once {names} is repaired or its agent is stopped, lift the stop"
+            "after you repair {names} or stop the agent there, lift the stop"
         )),
-        (false, _) => Step::new(Decide, format!("repair {names}, and then restart its agent")),
+        (false, _) => Step::new(Decide, format!("repair {names}, then restart the agent there")),
     }];
 
     steps.extend(return_to_running(broken));
@@ -31,7 +31,7 @@ pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
             ""
         };
         steps.push(drain(
-            format!("or stop the agent of {host}, and drain it{then}"),
+            format!("or stop the agent on {host} and drain the host{then}"),
             host,
         ));
         steps.extend((!broken.is_listed).then(|| remove(host)));
@@ -45,11 +45,15 @@ fn return_to_running(broken: &BrokenHosts) -> Option<Step> {
     let force = Overrides::from_iter([Override::Force]);
     if broken.has_running_failed {
         let preview = Subject::Rollback(Box::new(RollbackBody::new(running.to_string(), force)));
-        let text = "if the target cannot be deployed any more, preview the return to the hosts' commit";
-        return Some(Step::inspect(text, preview).of(running).which("has failed here"));
+        let text = "if the target can no longer be deployed, preview the rollback to the hosts' commit";
+        return Some(
+            Step::inspect(text, preview)
+                .of(running)
+                .which("failed in this cluster"),
+        );
     }
 
-    let text = "if the target cannot be deployed any more, return to the hosts' commit";
+    let text = "if the target can no longer be deployed, roll back to the hosts' commit";
     Some(SyncCommand::new(Deployer::Rollback, running, force).step(Decide, text))
 }
 
@@ -67,7 +71,7 @@ pub(super) fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
     };
 
     let mut steps = vec![drain(
-        format!("start the agent of {host} again, or else drain it"),
+        format!("restart the agent on {host}, or drain the host"),
         host,
     )];
     steps.extend((!hosts.is_listed).then(|| remove(host)));
@@ -82,11 +86,11 @@ pub(super) fn release(kind: StepKind, commit: &Revision) -> Step {
     };
     Step::new(
         kind,
-        "a sync of a newer commit or a rollback releases the hosts; or let them deploy",
+        "release the hosts with a rollback or a sync of a newer commit, or let them deploy",
     )
     .of(commit)
     .running(Action::Resume(resume))
-    .which("may downgrade them")
+    .which("may downgrade the hosts")
 }
 
 fn drain(text: String, host: &str) -> Step {
@@ -97,9 +101,11 @@ fn drain(text: String, host: &str) -> Step {
 }
 
 fn remove(host: &str) -> Step {
-    Step::new(Decide, format!("if {host} is gone for good, remove it instead")).running(Action::RemoveHost(
-        HostBody {
-            host: host.to_owned(),
-        },
-    ))
+    Step::new(
+        Decide,
+        format!("if {host} is permanently out of service, remove the host instead"),
+    )
+    .running(Action::RemoveHost(HostBody {
+        host: host.to_owned(),
+    }))
 }

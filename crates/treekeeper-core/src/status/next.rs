@@ -23,8 +23,8 @@ use crate::adoption::ignore_entry;
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 
-const FALSE_ALARM: &str = "if it was a false alarm, retry";
-const FIXED_ELSEWHERE: &str = "if the fix lies elsewhere or it was a false alarm, retry";
+const FALSE_ALARM: &str = "if the failure was a false alarm, retry";
+const FIXED_ELSEWHERE: &str = "if the cause was fixed elsewhere or the failure was a false alarm, retry";
 const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
 
 /// The conditions of a cluster, since the steps of each depend on the others.
@@ -108,7 +108,7 @@ fn flag_after_merge(lift: &LiftBlocker) -> Option<Step> {
         .first()
         .filter(|option| !matches!(option, Override::Force | Override::OutsideStages))?;
     let flags = if options.len() > NAMED_BRIEF_MAX {
-        format!("`--{} PATH` for each of these znodes", first.declaration().flag)
+        format!("`--{} PATH` for each affected znode", first.declaration().flag)
     } else {
         let arguments = Overrides::from_iter(options.clone()).arguments();
         format!(
@@ -119,7 +119,7 @@ fn flag_after_merge(lift: &LiftBlocker) -> Option<Step> {
     Some(
         Step::new(
             StepKind::Override,
-            format!("otherwise the sync after the merge needs {flags}"),
+            format!("otherwise, the sync after the merge requires {flags}"),
         )
         .which(consequence(lift, first)),
     )
@@ -139,7 +139,7 @@ pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {
     };
     Some(
         SyncCommand::new(deployer, receipt.revision.as_ref()?, repeated)
-            .step(Act, "repeat the options to finish"),
+            .step(Act, "use the same options to finish deploying"),
     )
 }
 
@@ -152,12 +152,12 @@ pub fn after_preview(rollback: &Attempt) -> Option<Step> {
 fn leave_to_application(subtrees: &[ZnodePath]) -> Option<Step> {
     let globs: Vec<String> = subtrees.iter().take(NAMED_MAX).map(ignore_entry).collect();
     let more = if subtrees.len() > NAMED_MAX {
-        ", with its other znodes"
+        ", along with the application's other znodes"
     } else {
         ""
     };
     let text = format!(
-        "if the drift is an application's state, keep it out of the files, and add `ignore = [{}]` to \
+        "if the drift is an application's state, keep that state out of the files and add `ignore = [{}]` to \
          [ownership] in treekeeper.toml{more}",
         printable(&globs.join(", "))
     );
@@ -179,8 +179,8 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
 pub fn lifting(hold: &Condition) -> Option<Step> {
     let resume = Action::Resume(ResumeBody::default());
     let (text, action) = match hold {
-        Condition::Stopped(_) => ("once its cause is resolved, lift the stop", resume),
-        Condition::HostsPaused => ("end the pause of the hosts", resume),
+        Condition::Stopped(_) => ("once the cause is resolved, lift the stop", resume),
+        Condition::HostsPaused => ("end the pause of host deploys", resume),
         Condition::Pinned(_) => return Some(safe_steps::unpin()),
         Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => return Some(end_of(pause)),
         _ => return None,
@@ -215,7 +215,7 @@ impl Situation<'_> {
         let diagnose = |text| vec![Step::new(Decide, text).showing(Subject::Diagnosis)];
 
         match condition {
-            Is::Unreachable(_) => diagnose("find out why ZooKeeper cannot be read"),
+            Is::Unreachable(_) => diagnose("diagnose why ZooKeeper cannot be read"),
             Is::UnreadRecord(_) | Is::Broken => diagnose("repair the znodes that cannot be read"),
             Is::Stalled(_) | Is::Incomparable(_)
                 if self.has(Kind::GitDown) || self.has(Kind::UnreadRecord) =>
@@ -255,7 +255,7 @@ impl Situation<'_> {
                 Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
             ],
             Is::StopDue => vec![self.awaited(
-                "wait until a daemon or a sync has applied the stored stop",
+                "wait for a daemon or a sync to apply the stored stop",
                 "apply the stored stop with a sync of",
             )],
 
@@ -279,7 +279,7 @@ impl Situation<'_> {
             }) if self.failed.is_none() => self.for_rejected(rejection),
             Is::HeldBack(held) => vec![held_back(held)],
             Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
-                vec![wait("wait for the holder of the lock").showing(Subject::Lock)]
+                vec![wait("wait for the lock to be released").showing(Subject::Lock)]
             }
             Is::Behind(next) => Vec::from_iter(self.deployment(next)),
 
@@ -299,7 +299,7 @@ impl Situation<'_> {
                 Vec::new()
             }
             Is::Undeployed | Is::VersionChanged | Is::Released(_) => {
-                vec![Step::inspect("see what the next sync would do", Subject::Plan)]
+                vec![Step::inspect("preview the next sync", Subject::Plan)]
             }
             Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
             Is::ReloadDelayed(_) | Is::Reloading(_) | Is::Watching(_) | Is::Overdue(_) => {
@@ -323,7 +323,7 @@ impl Situation<'_> {
     /// Returns the step after the rollback of a failed commit.
     fn after_rollback(&self, failed: &Revision) -> Option<Step> {
         if self.has(Kind::HostsAtFault) && !self.has(Kind::Reverted) {
-            let text = "the hosts have failed on the rollback's target too, so retry";
+            let text = "the hosts also failed to deploy the rollback's target, so retry";
             return Some(safe_steps::retry(Decide, text, failed, None));
         }
         if self.may_have_fix() {
@@ -338,14 +338,14 @@ impl Situation<'_> {
         let (wait, sync) = match kind {
             Kind::ReloadDelayed | Kind::Watching if self.has(Kind::SearchFails) => return None,
             Kind::ReloadDelayed => (
-                "wait until a daemon or the next sync has repeated the reload",
-                "repeat the reload for",
+                "wait for a daemon or the next sync to retry the reload",
+                "retry the reload for",
             ),
             Kind::Reloading => ("wait for the reload", "finish the reload for"),
             // The sync of the next commit replaces this one.
             _ if self.has(Kind::Behind) && self.has(Kind::NoDaemon) => return None,
             _ => (
-                "wait for the verdict, which a daemon or `sync --wait` gives",
+                "wait for the verdict from a daemon or `sync --wait`",
                 "get the verdict on",
             ),
         };
@@ -372,7 +372,7 @@ impl Situation<'_> {
         if !self.may_have_fix() && self.conditions.iter().any(is_rejected) {
             return Step::new(Decide, "remove the pin")
                 .running(Action::Unpin)
-                .which("deploys nothing until you push a new commit or retry this one");
+                .which("deploys nothing until you push a new commit or retry the rejected commit");
         }
 
         let mut step = safe_steps::unpin();
@@ -460,7 +460,7 @@ impl Situation<'_> {
         let is_of_restore = |condition: &Condition| matches!(condition, Condition::SyncsPaused(pause) if pause.is_of_a_rewind());
         self.conditions.iter().any(is_of_restore).then(|| {
             Step::inspect(
-                "check the next sync, and first revert any commit that had failed or was held back",
+                "review the next sync; before it runs, revert any commit that had failed or was held back",
                 Subject::Plan,
             )
         })
@@ -514,9 +514,12 @@ impl Situation<'_> {
                 && failed.hosts.state == ConvergenceState::Converged
                 && failed.hosts.converged > 0
             {
-                steps.insert(0, retry(Decide, "the hosts have deployed it since, so retry"));
+                steps.insert(
+                    0,
+                    retry(Decide, "the hosts have since deployed the commit, so retry"),
+                );
             } else {
-                steps.push(retry(StepKind::Override, FALSE_ALARM).which("checks it again"));
+                steps.push(retry(StepKind::Override, FALSE_ALARM).which("checks the commit again"));
             }
         }
         steps
@@ -564,10 +567,10 @@ impl Situation<'_> {
                     target.as_str(),
                     command.overrides.list().into_iter().chain([Override::PruneRoots]),
                 ))
-                .which("deletes the top-level znodes that it lacks");
+                .which("deletes the top-level znodes that the target does not define");
             let partial = command.step(
                 StepKind::Override,
-                "or keep those znodes, and roll the rest back to",
+                "or keep those znodes and roll back the rest of the tree to",
             );
             return [pruning]
                 .into_iter()
@@ -613,9 +616,9 @@ impl Situation<'_> {
             _ => "if the commit was not at fault, retry",
         };
         let effect = if self.has(Kind::Pinned) {
-            "lets the stage deploy it once the pin is removed"
+            "lets the stage deploy the commit once the pin is removed"
         } else {
-            "lets the stage deploy it"
+            "lets the stage deploy the commit"
         };
         vec![
             push_fix(),
@@ -660,7 +663,7 @@ impl Situation<'_> {
             commit,
             Overrides::from_iter([Override::DropReload]),
         );
-        steps.push(accept.step(StepKind::Override, "if the handler is meant to fail, accept"));
+        steps.push(accept.step(StepKind::Override, "if the handler is expected to fail, accept"));
         steps
     }
 
@@ -685,7 +688,7 @@ impl Situation<'_> {
     /// Returns the steps that remove the causes of a refusal, and then the override of all of them.
     fn past_blockers(&self, attempt: &Attempt) -> Vec<Step> {
         if attempt.needs_another_commit {
-            return vec![Step::inspect("see the errors", Subject::Plan), push_fix()];
+            return vec![Step::inspect("review the errors", Subject::Plan), push_fix()];
         }
 
         let mut steps = Vec::new();
@@ -704,7 +707,10 @@ impl Situation<'_> {
             };
             if matches!(lift, LiftBlocker::DeleteBudget(_)) && !self.has(Kind::Refused) {
                 steps.push(Step::inspect("review the deletions", Subject::Plan));
-                steps.push(Step::new(Decide, "if they are not intended, revert them in git"));
+                steps.push(Step::new(
+                    Decide,
+                    "if the deletions are not intended, revert them in git",
+                ));
             } else if !has_other_steps {
                 steps.extend(safe_steps(&lift, attempt.command));
             }
@@ -729,7 +735,7 @@ impl Situation<'_> {
         {
             steps.push(
                 safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None)
-                    .which("lets the next sync deploy it"),
+                    .which("lets the next sync deploy the commit"),
             );
         }
         steps.extend(self.overriding(attempt));
@@ -746,7 +752,7 @@ impl Situation<'_> {
         if lifts.contains(&LiftBlocker::Behind) {
             return Some(Step::new(
                 StepKind::Override,
-                "to undo the deployed commits on purpose, sync with `--allow-rewind`",
+                "to deliberately undo the deployed commits, sync with `--allow-rewind`",
             ));
         }
         if deployer != Deployer::Rollback && !self.may_fix(attempt) {
@@ -769,7 +775,7 @@ impl Situation<'_> {
                 Deployer::Sync | Deployer::Apply => Subject::Plan,
             };
             return Some(Step::inspect(
-                "see every blocker, and how to override them",
+                "review all blockers and how to override them",
                 subject,
             ));
         };
@@ -800,7 +806,7 @@ impl Situation<'_> {
         Some(match (deployer, replaces_failure) {
             (Deployer::Rollback, true) => command.step(Act, "roll back to"),
             (Deployer::Rollback, false) => command.step(StepKind::Override, "or roll back anyway to"),
-            (_, true) => command.step(Decide, "if it is the fix, deploy"),
+            (_, true) => command.step(Decide, "if the commit contains the fix, deploy"),
             (_, false) => command.step(StepKind::Override, "or deploy"),
         })
     }
@@ -825,7 +831,7 @@ impl Situation<'_> {
                     step.kind = Decide;
                 }
                 if self.has(Kind::HostsPaused) {
-                    step = step.which("ends the pause of the hosts");
+                    step = step.which("ends the pause of host deploys");
                 }
                 if attempt.plan.as_ref()?.destroys_other_data {
                     step = step.which(OVERWRITES);
@@ -833,7 +839,7 @@ impl Situation<'_> {
                 }
                 Some(step)
             }
-            _ => Some(Step::inspect("see what the next sync would do", Subject::Plan)),
+            _ => Some(Step::inspect("preview the next sync", Subject::Plan)),
         }
     }
 
@@ -847,10 +853,11 @@ impl Situation<'_> {
         let named = |commit, text| SyncCommand::new(deployer, commit, Overrides::default()).step(Act, text);
         match (commit, blocked) {
             (Some(commit), _) if deployer == Deployer::Rollback => named(commit, "finish the rollback to"),
-            _ if self.has(Kind::GitDown) => {
-                Step::new(StepKind::Wait, "finish the sync once git can be fetched again")
-                    .showing(Subject::Fetch)
-            }
+            _ if self.has(Kind::GitDown) => Step::new(
+                StepKind::Wait,
+                "finish the sync once the repository can be fetched again",
+            )
+            .showing(Subject::Fetch),
             (Some(commit), Some(next)) if next.commit.as_ref() != Some(commit) => {
                 named(commit, "finish the sync of")
             }
@@ -869,7 +876,7 @@ fn plain_sync(text: &str) -> Step {
 /// failed push can be the cause; the plan names those whose znodes return.
 fn check_for_relapse() -> Step {
     Step::inspect(
-        "check the next sync, and first push a revert if it brings back what was rolled back",
+        "review the next sync; if it reintroduces a change that was rolled back, push a revert first",
         Subject::Plan,
     )
 }
@@ -877,9 +884,9 @@ fn check_for_relapse() -> Step {
 /// Returns the steps after a rollback that has not made the cluster healthy.
 fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
     let left = (!verdict.left.is_empty())
-        .then_some("check the znodes that the rollback has left; `--prune-roots` deletes them");
-    let restart = "restart the application before you deploy a fix, since it may still hold the \
-                   failed value; a daemon or `sync --wait` then checks it again";
+        .then_some("check the znodes that the rollback did not remove; `--prune-roots` deletes them");
+    let restart = "restart the application before you deploy a fix, because it may still hold the failed \
+                   value; a daemon or `sync --wait` then repeats the health check";
     left.into_iter()
         .chain([restart])
         .map(|text| Step::new(Decide, text))
@@ -889,7 +896,7 @@ fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
 fn for_failing_fetch(failure: &GitFailure) -> Step {
     let step = match &failure.fix {
         Some(fix) => Step::new(Decide, format!("{fix}; then fetch again")),
-        None => Step::new(StepKind::Wait, "fetch again once git can be reached"),
+        None => Step::new(StepKind::Wait, "fetch again once git is reachable"),
     };
     step.showing(Subject::Fetch)
 }

@@ -331,7 +331,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
             why: treekeeper_sync::operation::Unsaved::TooLarge(1_000).to_string(),
         },
         withheld(
-            "it failed here before: the health check responded with 503 Service Unavailable",
+            "the commit already failed in this cluster: the health check responded with 503 Service Unavailable",
             true,
         ),
         withheld("it has not passed stage dev", false),

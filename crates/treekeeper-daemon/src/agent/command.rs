@@ -100,7 +100,7 @@ pub fn run(spec: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> 
     if spec.is_secret && !tail.is_empty() {
         let log = directory.join(OUTPUT);
         return Err(Failed::new(format!(
-            "{message}; its output can quote decrypted data, and is only in {} on the host",
+            "{message}; the output may contain decrypted data, so it is stored only in {} on the host",
             log.display()
         )));
     }

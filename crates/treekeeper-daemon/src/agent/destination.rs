@@ -44,7 +44,7 @@ impl Destination {
         let path = resolved(path, LINKS_MAX)?;
         let old = fs::metadata(&path).ok();
         if old.as_ref().is_some_and(|old| !old.is_file()) {
-            return Err(io::Error::other("it is not a regular file"));
+            return Err(io::Error::other("the destination is not a regular file"));
         }
         let is_mounted = old.is_some() && is_mount_point(&path);
         if is_mounted {

@@ -212,8 +212,8 @@ impl Machine for Agent {
 
         match intervene_on(session, command, &self.settings.host, Timestamp::now()).await {
             Ending::Stopped { .. } => {
-                tracing::warn!(target: NOTE, "raised ALL STOP, so no other host deploys this version");
-                let done = Conclusion::done("ALL STOP: no host deploys and no sync runs.");
+                tracing::warn!(target: NOTE, "raised ALL STOP, so no other host deploys this cluster version");
+                let done = Conclusion::done("ALL STOP: host deploys and syncs are blocked.");
                 // Agents need not be allowed to write below /treekeeper.
                 if let Err(problem) = audit::record(session, &entry.concluded(&done, Timestamp::now())).await
                 {

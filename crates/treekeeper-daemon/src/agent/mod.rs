@@ -98,15 +98,15 @@ impl Agent {
             Halt::Session(error) => error.into(),
             Halt::RunDirectory(problem) => problem,
             Halt::NameTaken(node) => Problem::busy(format!(
-                "another agent is running: it holds {}",
+                "another agent is running and holds {}",
                 printable(node.as_str())
             )),
             Halt::NotSynced(hosts) => Problem::error(format!(
-                "nothing was deployed: {} has no version yet",
+                "nothing was deployed: {} has no cluster version yet",
                 printable(hosts.as_str())
             ))
             .with_hint("run `treekeeper sync` first"),
-            Halt::NotDeployed => Problem::error("the version could not be deployed"),
+            Halt::NotDeployed => Problem::error("the cluster version could not be deployed"),
             Halt::NotRepaired(why) => Problem::error(format!("the files could not be repaired: {why}")),
         })
     }

@@ -62,8 +62,8 @@ pub fn check_without_writing(settings: &AgentSettings) -> Result<(), Problem> {
         {
             let name = printable(program);
             return Err(
-                Problem::configuration(format!("[agent] names the command {name}, {why}")).with_hint(
-                    "use the path of a program that this user can execute; it is started \
+                Problem::configuration(format!("[agent] specifies the command {name}, {why}")).with_hint(
+                    "specify the path of a program that this user can execute; the program is started \
                      without a shell",
                 ),
             );

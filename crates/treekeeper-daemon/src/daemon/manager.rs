@@ -74,5 +74,5 @@ fn sentence(fleet: &Fleet, published: &[watch::Receiver<Snapshot>]) -> String {
     }
     let clusters = fleet.report().stages.into_iter().flat_map(|stage| stage.clusters);
     let troubled = clusters.filter(|cluster| cluster.state.is_troubled()).count();
-    format!("{} clusters, {troubled} in trouble.", published.len())
+    format!("{} clusters, {troubled} with problems.", published.len())
 }

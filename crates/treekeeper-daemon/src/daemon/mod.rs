@@ -100,7 +100,7 @@ pub async fn run(
     if reloader.clusters.end().await {
         Ok(())
     } else {
-        Err(Problem::error("the daemon ended because of an internal error"))
+        Err(Problem::error("the daemon exited because of an internal error"))
     }
 }
 

@@ -117,8 +117,10 @@ impl Reloader<'_> {
             let old = self.listen;
             let new = configured.listen;
             let text =
-                format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
-            return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
+                format!("treekeeper is listening on {old}; changing the address to {new} requires a restart");
+            return Err(
+                Problem::configuration(text).with_hint("restart the daemon, or revert `listen` in [serve]")
+            );
         }
         let fleet = self.clusters.follow(&mut configured)?;
         self.hooks.replace(&configured.hooks);

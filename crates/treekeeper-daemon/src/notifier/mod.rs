@@ -226,7 +226,7 @@ impl Notifier {
         self.store = Some(store);
         self.answered.clear();
         if lost > 0 {
-            tracing::warn!(target: NOTE, "the notification queue is full: dropped the oldest {lost}");
+            tracing::warn!(target: NOTE, "the notification queue is full: dropped {lost} of the oldest notifications");
         }
         Ok(())
     }

@@ -35,7 +35,12 @@ pub(super) async fn send(channel: &Channel, message: &Message, cluster: &str, cl
             (forge::call(forge, status, cluster), Some(forge.kind))
         }
         // The message is from a configuration in which this name belonged to another recipient.
-        _ => return SendResult::new(DeliveryOutcome::PermanentFailure, "it was for another recipient"),
+        _ => {
+            return SendResult::new(
+                DeliveryOutcome::PermanentFailure,
+                "the notification was intended for another recipient",
+            );
+        }
     };
 
     let origin = call.address.to_string();
@@ -106,7 +111,7 @@ const COMMAND_MAX: Duration = Duration::from_secs(60);
 /// Runs a program and returns the delivery result that its exit code means. Its output is discarded.
 async fn run_command(words: &[String], input: &[u8]) -> SendResult {
     let Some(program) = words.first() else {
-        return SendResult::new(DeliveryOutcome::PermanentFailure, "there is no command");
+        return SendResult::new(DeliveryOutcome::PermanentFailure, "no command is configured");
     };
     let command = Program {
         words,

@@ -84,7 +84,7 @@ pub(super) async fn output(
         Some((query, view, reader))
     });
     let Some((query, view, reader)) = parsed else {
-        return bad_request("this daemon does not know the command or one of its options");
+        return bad_request("this daemon does not support the command or one of its options");
     };
 
     // A checked plan sends transactions to ZooKeeper. They cannot commit, but a viewer may not send them.
@@ -121,7 +121,7 @@ pub(super) async fn output(
             });
         let text = limits.find_map(|items_max| written(&found, view, &reader, items_max).ok());
         let text = text.ok_or_else(|| {
-            Problem::error("the output is too large for a daemon").with_hint("omit --server")
+            Problem::error("the output exceeds the daemon's size limit").with_hint("omit --server")
         })?;
         Ok(Printed::new(text, &found.output(view, &reader)))
     });
@@ -358,7 +358,7 @@ pub(super) async fn search(
         Ok(Query(wanted)) if !wanted.text.is_empty() => {
             respond(&context, ClusterQuery::Search(wanted.text)).await
         }
-        _ => bad_request("`text` must be the search text"),
+        _ => bad_request("`text` must be a search string"),
     }
 }
 

@@ -76,7 +76,9 @@ pub(super) async fn plan(
     planned: Result<Query<PlanParams>, QueryRejection>,
 ) -> Response {
     let Ok(Query(planned)) = planned else {
-        return answer::problem(&Problem::usage("`stage` and `commit` may each be given once"));
+        return answer::problem(&Problem::usage(
+            "`stage` and `commit` may each be specified only once",
+        ));
     };
     match context.fleet_plan(&caller, &planned).await {
         Ok((_, plan)) => answer::json(StatusCode::OK, &Reply::ok(plan)),
@@ -91,7 +93,8 @@ pub(super) async fn progress(
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Response {
     let found = async {
-        let Query(followed) = followed.map_err(|_| Problem::usage("`revision` must be given once"))?;
+        let Query(followed) =
+            followed.map_err(|_| Problem::usage("`revision` must be specified exactly once"))?;
         let (commit, facts) = context.followed(&followed.revision).await?;
         Ok(caller.progress(&facts, &facts.views(Timestamp::now()), &commit))
     };
@@ -149,7 +152,7 @@ impl RequestContext {
         report.stages.retain(|stage| caller.sees(stage.name.as_deref()));
         if report.stages.is_empty() {
             report.problems =
-                vec!["your access is limited to stages that this daemon does not have".to_owned()];
+                vec!["your access is limited to stages that are not configured in this daemon".to_owned()];
         }
         report
     }
@@ -265,7 +268,7 @@ impl RequestContext {
             (None, Some(Value::Bool(true))) => None,
             _ => {
                 return Err(Problem::usage(
-                    "invalid request body: it needs either a `stage` or `all: true`",
+                    "invalid request body: expected either `stage` or `all: true`",
                 ));
             }
         };

@@ -327,9 +327,11 @@ fn permitted(
         .and_then(|holder| judge(holder.as_ref(), role, tokens).map(|()| holder))
     {
         Ok(_) if scope == RouteScope::Cluster && !context.is_chosen => {
-            let problem = Problem::usage("this daemon has several clusters, and the request names none");
+            let problem = Problem::usage(
+                "this daemon manages several clusters, but the request does not specify a cluster",
+            );
             Err(answer::problem(&problem.with_hint(
-                "pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below \
+                "pass --cluster NAME, or use the routes under /api/v1/clusters/NAME/ and the pages under \
                  /clusters/NAME/",
             )))
         }
@@ -379,8 +381,8 @@ pub(super) fn status_of(rejection: &Rejection) -> StatusCode {
 const WRONG: &str = "invalid token";
 
 fn unauthorized(reason: &str) -> Response {
-    let hint =
-        "send a token as `Authorization: Bearer TOKEN`; whoever runs the daemon creates one with `token new`";
+    let hint = "send a token as `Authorization: Bearer TOKEN`; the daemon's administrator can create a token \
+                with `token new`";
     let mut response = answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint));
     let scheme = HeaderValue::from_static("Bearer realm=\"treekeeper\"");
     response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
@@ -429,7 +431,7 @@ async fn with_timeout_and_recovery(
             }
             let mut response = refusal(
                 &format!("the request timed out after {} s", limit.as_secs()),
-                "retry later; work that has started continues",
+                "retry later; any work that has already started continues",
             );
             response
                 .headers_mut()

@@ -233,7 +233,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         gauge(
             registry,
             "git_commits_behind",
-            "How many commits the deployed one is behind the newest",
+            "Commits between the deployed commit and the newest commit",
             behind,
         );
     }
@@ -289,7 +289,7 @@ fn parts(registry: &mut Registry, status: &ClusterStatus) {
 /// Adds whether the newest deployment has failed, if the cluster is watched.
 fn verdict(registry: &mut Registry, verdict: Option<&Verdict>) {
     if let Some(verdict) = verdict {
-        let help = "Whether the newest deployment has failed";
+        let help = "Whether the newest deployment failed";
         let has_failed = verdict.state == VerdictState::Failed;
         gauge(registry, "deployment_failed", help, i64::from(has_failed));
     }

@@ -77,7 +77,7 @@ fn described(operation: &Operation, method: &str) -> Value {
             "The action is complete, or queued for the leader; /api/v1/actions/{id} returns its \
              outcome",
         ),
-        _ => ("200", "The same JSON as the command prints with --json"),
+        _ => ("200", "The same JSON that the command prints with --json"),
     };
 
     let name = operation

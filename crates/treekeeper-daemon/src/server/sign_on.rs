@@ -103,7 +103,8 @@ pub(super) async fn callback(
         ))
     });
     let Some((pending, oidc)) = begun else {
-        let wrong = "This sign-in has expired, or began in another browser or at another address. Try again.";
+        let wrong =
+            "This sign-in has expired, or was started in another browser or at another address. Try again.";
         return login::page(&context, StatusCode::BAD_REQUEST, wrong, "/");
     };
 

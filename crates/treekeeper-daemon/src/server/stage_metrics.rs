@@ -21,7 +21,7 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
         registry.register(name, help, gauge);
     };
 
-    let help = "Commits that the stage could take, and one of its clusters lacks";
+    let help = "Commits that are available to the stage but not yet deployed to all of its clusters";
     gauge(
         "commits_waiting",
         help,
@@ -29,10 +29,10 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
     );
     gauge(
         "oldest_waiting_seconds",
-        "How long the oldest of them has been waiting",
+        "How long the oldest waiting commit has been available to the stage",
         age,
     );
-    let help = "Whether its commit has not passed within its timeout, other than by an ordinary wait";
+    let help = "Whether the stage's timeout expired before its commit passed, excluding ordinary waits";
     gauge("stuck", help, backlog.stuck.is_some().into());
 
     let verdicts = Family::<[(&str, &str); 1], Gauge>::default();
@@ -48,7 +48,7 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
     }
     registry.register(
         "verdicts",
-        "Its clusters, by the verdict on their newest deployment",
+        "Clusters of the stage, by the verdict on their newest deployment",
         verdicts,
     );
     registry

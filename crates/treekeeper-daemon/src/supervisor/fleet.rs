@@ -280,7 +280,7 @@ impl Fleet {
             let connection = |name: &str| {
                 let cluster = fleet
                     .cluster(name)
-                    .ok_or_else(|| Problem::error("the configuration was reloaded"))?;
+                    .ok_or_else(|| Problem::error("the configuration was reloaded during the action"))?;
                 Ok(cluster.handle.settings.borrow().syncer.connection.clone())
             };
             let entry = grant::store_decision(&request, &facts, connection).await;
@@ -294,7 +294,7 @@ impl Fleet {
             .ok()
             .and_then(Result::ok);
         entry.ok_or_else(|| {
-            Problem::unknown("not every cluster confirmed the action in time").with_hint("repeat it")
+            Problem::unknown("not every cluster confirmed the action in time").with_hint("repeat the action")
         })
     }
 

@@ -218,7 +218,7 @@ impl Handle {
 /// Returns the error for an action with an unknown outcome: a missing response must never look like a successful stop.
 fn unconfirmed(when: &str) -> Problem {
     Problem::unknown(format!(
-        "ZooKeeper did not confirm the action {when}: it may or may not run"
+        "ZooKeeper did not confirm the action {when}: the action may or may not run"
     ))
     .with_hint("check the status when ZooKeeper is reachable again, and repeat the action if necessary")
 }

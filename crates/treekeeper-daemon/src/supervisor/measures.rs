@@ -218,7 +218,7 @@ impl DaemonMetrics {
         );
         registry.register(
             "zookeeper_reconnects",
-            "New ZooKeeper sessions that replaced a lost one",
+            "New ZooKeeper sessions that replaced a lost session",
             self.reconnects.clone(),
         );
         registry.register(

@@ -53,7 +53,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             if let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) {
                 note.text = summary::applied(receipt, plan, "Healed");
             } else if let Some(why) = Attempt::of(receipt, Command::Serve).reasons.first() {
-                note.text = sentence(&format!("the drift is not healed: {why}"));
+                note.text = sentence(&format!("the drift was not healed: {why}"));
             }
             note.kind = ActivityKind::Heal;
             Some(note)

@@ -268,8 +268,9 @@ impl Sources {
             (Some(newest), _) => Ok((newest?, None)),
             (None, None) => Err(Problem::error("git did not respond in time")),
             (None, Some(known)) => {
-                let warning =
-                    format!("the branch may have commits after {known:.12}: git did not respond in time");
+                let warning = format!(
+                    "the branch may have commits newer than {known:.12}: git did not respond in time"
+                );
                 Ok((Some(known), Some(warning)))
             }
         }

@@ -63,7 +63,7 @@ pub enum HostsFault {
     #[error("has no version")]
     NoVersion,
     /// The version is true, a list or an object.
-    #[error("has the version {0}, which is not a string, a number, None or False")]
+    #[error("has the version {0}; expected a string, a number, None or False")]
     Invalid(ClusterVersion),
 }
 

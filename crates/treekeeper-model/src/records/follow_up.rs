@@ -382,7 +382,9 @@ impl FollowUps {
             Ok(owed) => owed.as_ref()?,
             Err(RecordFault::Damaged(path, _)) => {
                 let path = printable(path.as_str());
-                return Some(format!("{path} holds a step that this release does not know"));
+                return Some(format!(
+                    "{path} contains a step that this release does not support"
+                ));
             }
             Err(denied) => return Some(denied.to_string()),
         };
@@ -394,7 +396,7 @@ impl FollowUps {
         let verb = if names.len() == 1 { "is" } else { "are" };
         let why = owed.attempt.as_ref().map(|attempt| {
             let end = if attempt.is_last_automatic() {
-                "; automatic retries have ended, so repeat the rollback"
+                "; no automatic retries remain, so run the rollback again"
             } else {
                 ""
             };
@@ -445,7 +447,7 @@ mod tests {
         stored.add_record("/x".to_owned(), br#"{"steps":[{"step":"restart"}]}"#);
         assert_eq!(
             stored.due(None).as_deref(),
-            Some("/x holds a step that this release does not know")
+            Some("/x contains a step that this release does not support")
         );
     }
 

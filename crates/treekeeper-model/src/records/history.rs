@@ -127,7 +127,7 @@ impl Entry {
         match entry.schema {
             HISTORY_SCHEMA => Ok(entry),
             other => Err(format!(
-                "its schema is {other}, but this release reads {HISTORY_SCHEMA}"
+                "unsupported schema version {other} (this release supports {HISTORY_SCHEMA})"
             )),
         }
     }
@@ -344,7 +344,7 @@ mod tests {
         assert_eq!(Entry::read(&entry.to_bytes()), Ok(entry));
         assert_eq!(
             Entry::read(br#"{"schema":2,"commit":"c","at":"","by":"","sync_id":"","kind":"sync","created":0,"changed":0,"deleted":0}"#).unwrap_err(),
-            "its schema is 2, but this release reads 1"
+            "unsupported schema version 2 (this release supports 1)"
         );
     }
 }

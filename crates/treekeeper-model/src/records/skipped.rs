@@ -72,9 +72,8 @@ impl SkippedReplicas {
     pub fn sentences(&self) -> Vec<String> {
         let outlook = match &self.failure {
             Some(failure) => format!("the last attempt failed: {}", failure.reason),
-            None => {
-                "the daemon or the next sync reloads a replica once it is active and not read-only".to_owned()
-            }
+            None => "the daemon or the next sync will reload each replica once it is active and writable"
+                .to_owned(),
         };
         let sentence = |(configset, cores): (&ZnodePath, &Cores)| {
             let names: Vec<String> = cores

@@ -100,7 +100,7 @@ impl Identity {
     pub fn parse(text: &str) -> Result<Identity, &'static str> {
         let parts = text.split_once(':');
         let parts = parts.filter(|(scheme, id)| !scheme.is_empty() && !id.is_empty());
-        let (scheme, id) = parts.ok_or("it must be SCHEME:ID, such as sasl:solr")?;
+        let (scheme, id) = parts.ok_or("expected SCHEME:ID, such as sasl:solr")?;
         // ZooKeeper accepts any text as a hash, also a password or the masked form, and then nobody matches.
         let is_hash = |hash: &str| {
             let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
@@ -108,16 +108,16 @@ impl Identity {
         };
         match scheme {
             _ if text.contains(char::is_control) || text != text.trim() => {
-                Err("it must be one line without padding")
+                Err("the identity must be one line without leading or trailing whitespace")
             }
-            "world" if id != "anyone" => Err("the id for world must be anyone"),
-            "auth" => Err("the scheme auth names nobody in particular"),
+            "world" if id != "anyone" => Err("the id for the world scheme must be anyone"),
+            "auth" => Err("the auth scheme does not name a specific identity"),
             "digest" if !id.split_once(':').is_some_and(|(_, hash)| is_hash(hash)) => {
-                Err("a digest must be digest:USER:HASH, with the Base64 hash and not the password")
+                Err("expected digest:USER:HASH, where HASH is the Base64 hash, not the password")
             }
             // Any other id is printed.
             _ if scheme != "digest" && id.rsplit_once(':').is_some_and(|(_, hash)| is_hash(hash)) => {
-                Err("it has the hash of a digest, so its scheme must be digest")
+                Err("the id contains a digest hash, so the scheme must be digest")
             }
             _ => Ok(Identity::new(scheme, id)),
         }

@@ -45,7 +45,7 @@ pub enum LinkError {
     #[error("there is no property {0:?}")]
     NoKey(String),
     /// The path goes above the root.
-    #[error("the path {0} goes above the root")]
+    #[error("the path {0} points above the root")]
     AboveRoot(String),
 }
 
@@ -71,9 +71,9 @@ fn because(path: &str, missing: &str, link: Option<&(String, String)>) -> String
         };
     };
     let leads = if from == path {
-        format!(": it links to {to}")
+        format!(": the path links to {to}")
     } else {
-        format!(": the link {from} leads to {to}")
+        format!(": the link {from} points to {to}")
     };
     if missing == to {
         format!("{leads}, which does not exist")
@@ -411,10 +411,10 @@ mod tests {
         insta::assert_snapshot!(shown, @"
         there is no znode /x
         there is no znode /b/x/y: /b/x does not exist
-        there is no znode /a/l: it links to /b/c, which does not exist
-        there is no znode /a/l/n: the link /a/l leads to /b/c, which does not exist
-        there is no znode /a/deep: it links to /b/c/d, and /b/c does not exist
-        there is no znode /a/again: the link /a/l leads to /b/c, which does not exist
+        there is no znode /a/l: the path links to /b/c, which does not exist
+        there is no znode /a/l/n: the link /a/l points to /b/c, which does not exist
+        there is no znode /a/deep: the path links to /b/c/d, and /b/c does not exist
+        there is no znode /a/again: the link /a/l points to /b/c, which does not exist
         ");
     }
 

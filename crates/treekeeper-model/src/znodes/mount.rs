@@ -254,8 +254,8 @@ pub enum MountFault {
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
     #[error(
-        "`separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and \
-         `directory_files` only to `files`"
+        "`separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` \
+         apply only to layout `files`"
     )]
     OfOtherLayout,
     #[error("`ignore` has {0} patterns; the limit is {IGNORE_MAX}")]
@@ -354,7 +354,7 @@ pub struct FilePattern {
 /// Why a file pattern is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatternFault {
-    #[error("of the .gitignore syntax, only names, * and ** are supported")]
+    #[error("unsupported .gitignore syntax; use only names, * and **")]
     UnsupportedSyntax,
     #[error("{0}")]
     Glob(GlobError),
@@ -451,10 +451,10 @@ mod tests {
         `at` must be a znode path, such as /configs/shop: ".." is not a valid znode name
         `at` cannot be the root: mount each directory at its own znode
         `from` must name a directory or a file
-        "!b" in `ignore`: of the .gitignore syntax, only names, * and ** are supported
+        "!b" in `ignore`: unsupported .gitignore syntax; use only names, * and **
         "b**" in `ignore`: ** must be a whole segment, as in /roles/**
-        `separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and `directory_files` only to `files`
-        `separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and `directory_files` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
+        `separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
         "a,b" in `profiles` is not a single profile name
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {

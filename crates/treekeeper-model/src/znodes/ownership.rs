@@ -151,9 +151,9 @@ impl fmt::Display for OwnershipRule {
     /// Writes the rule's effect and its source; safe to print.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (effect, section) = match self.share {
-            Share::MountIgnore => ("never deletes it", "[[mount]]"),
-            Share::CreateOnly => ("only creates it if it is absent", "[ownership]"),
-            Share::Ignore => ("ignores it", "[ownership]"),
+            Share::MountIgnore => ("never deletes this znode", "[[mount]]"),
+            Share::CreateOnly => ("only creates this znode if it is missing", "[ownership]"),
+            Share::Ignore => ("ignores this znode", "[ownership]"),
         };
         let source = match self.source {
             RuleSource::Repository => "repository",

@@ -63,7 +63,7 @@ pub fn json_fault(data: &[u8]) -> Option<String> {
     let reason = match json_object(data) {
         Some(_) => return None,
         None if data.starts_with("\u{feff}".as_bytes()) => {
-            "starts with a byte order mark; save it without one"
+            "starts with a byte order mark; save the file without the mark"
         }
         None => "is not a JSON object",
     };

@@ -149,7 +149,7 @@ impl Machine for Host<'_> {
         let Note::Info(text) = note else { return };
         for (said, counted) in [
             ("the canary", "agent: waited for a canary"),
-            ("limit of parallel deploys", "agent: waited for a slot"),
+            ("limit on parallel deploys", "agent: waited for a slot"),
             ("waiting in the deploy queue", "agent: waited in a queue"),
             ("the same lock", "agent: waited for a lock without a session"),
             ("another agent with this name", "agent: waited for its twin"),

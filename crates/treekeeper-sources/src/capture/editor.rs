@@ -28,13 +28,13 @@ pub struct DriftedZnode {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Reason {
     /// Capturing the drift would overwrite a change that is not deployed.
-    #[error("the working copy has a different change to it, which is not deployed")]
+    #[error("the working copy has a different, undeployed change to this znode")]
     Conflict,
     /// The live data break a validation rule.
     #[error("{0}")]
     Invalid(String),
     /// The znode's data would be written unencrypted.
-    #[error("it holds decrypted data: edit the encrypted file instead")]
+    #[error("the znode contains decrypted data: edit the encrypted file instead")]
     Encrypted,
     /// No edit of the files has this result.
     #[error("{0}")]
@@ -234,12 +234,12 @@ impl<'a> Editor<'a> {
             .range((Bound::Excluded(path), Bound::Unbounded))
             .next();
         Err(Reason::because(match is_live {
-            true if !has_parent => "its parent is not in the working copy: capture that first",
+            true if !has_parent => "the znode's parent is not in the working copy: capture the parent first",
             false if layers.iter().any(|declared| declared.mount.at == *path) => {
-                "it is a mount point: remove the [[mount]] and its files"
+                "the znode is a mount point: remove the [[mount]] and its files"
             }
             false if next.is_some_and(|(next, _)| next.is_within(path)) => {
-                "the working copy still has znodes below it"
+                "the working copy still defines descendants of this znode"
             }
             _ => return Ok(()),
         }))
@@ -314,7 +314,8 @@ impl<'a> Editor<'a> {
             Ok(desired)
         } else {
             Err(Reason::because(
-                "editing its definition would also change other znodes, or not this one",
+                "editing the znode's definition would affect other znodes or would not reproduce the live \
+                 data",
             ))
         }
     }

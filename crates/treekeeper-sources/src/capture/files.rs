@@ -47,7 +47,7 @@ impl Editor<'_> {
                 .file_with_data(declared, path)
                 .unwrap_or_else(|| file_path::below(&name, NODE_DATA_FILE));
         } else if declared.skips(mount.path_of(path).unwrap_or_default()) {
-            return Err(Reason::because("its mount ignores files with this name"));
+            return Err(Reason::because("the mount ignores files with this name"));
         }
 
         let above = std::iter::successors(path.parent(), ZnodePath::parent);

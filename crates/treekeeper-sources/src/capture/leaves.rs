@@ -124,7 +124,7 @@ impl Editor<'_> {
         data: &SharedBytes,
         layers: &[&DeclaredMount],
     ) -> Result<(), Reason> {
-        let text = std::str::from_utf8(data).map_err(|_| Reason::because("its data is not UTF-8"))?;
+        let text = std::str::from_utf8(data).map_err(|_| Reason::because("the znode's data is not UTF-8"))?;
         let files = self.files_of(layers);
         let mut wanted = self.copy.znodes_of(layers, &files).unwrap_or_default();
         wanted.insert(path.clone(), data.clone());
@@ -236,7 +236,7 @@ fn proposals<'a>(
 fn no_edit(layers: &[&DeclaredMount]) -> Reason {
     let files: Vec<&str> = layers.iter().map(|it| it.mount.from.as_str()).collect();
     Reason::Inexpressible(format!(
-        "no edit of the keys in {} changes this znode alone",
+        "no edit of the keys in {} changes only this znode",
         files.join(", ")
     ))
 }

@@ -244,8 +244,8 @@ fn capture_converts_between_files_and_directories() {
     == prod/m/x/child
     c<END>
     skipped /m/.gitignore: a file with this name has a special meaning to git
-    skipped /m/a.md: its mount ignores files with this name
-    skipped /m/pointer: it contains a Git LFS pointer, which mounts reject
+    skipped /m/a.md: the mount ignores files with this name
+    skipped /m/pointer: the znode's data is a Git LFS pointer, which cannot be mounted
     ");
 }
 
@@ -429,12 +429,12 @@ fn capture_never_overwrites_working_copy_changes() {
         /mine
       /same
         n = 2
-    skipped /a/b: the working copy has a different change to it, which is not deployed
-    skipped /a/c: the working copy still has znodes below it
-    skipped /m/edited: the working copy has a different change to it, which is not deployed
-    skipped /m/hidden: the working copy has a different change to it, which is not deployed
-    skipped /m/new: the working copy has a different change to it, which is not deployed
-    skipped /m/removed: the working copy has a different change to it, which is not deployed
+    skipped /a/b: the working copy has a different, undeployed change to this znode
+    skipped /a/c: the working copy still defines descendants of this znode
+    skipped /m/edited: the working copy has a different, undeployed change to this znode
+    skipped /m/hidden: the working copy has a different, undeployed change to this znode
+    skipped /m/new: the working copy has a different, undeployed change to this znode
+    skipped /m/removed: the working copy has a different, undeployed change to this znode
     ");
 }
 
@@ -481,6 +481,6 @@ fn only_the_change_that_would_affect_another_znode_is_skipped() {
         x = @'v'
       /c
         n = 1
-    skipped /a: editing its definition would also change other znodes, or not this one
+    skipped /a: editing the znode's definition would affect other znodes or would not reproduce the live data
     ");
 }

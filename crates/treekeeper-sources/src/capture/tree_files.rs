@@ -81,7 +81,7 @@ impl Editor<'_> {
         let parent = path
             .parent()
             .and_then(|parent| self.origins(&parent)?.nodes.pop());
-        let parent = parent.ok_or_else(|| Reason::because("no tree file defines its parent"))?;
+        let parent = parent.ok_or_else(|| Reason::because("no tree file defines the znode's parent"))?;
         self.edit_at(&parent, |text, at| edit::add_node(text, at, &exported));
         Ok(())
     }
@@ -94,7 +94,7 @@ impl Editor<'_> {
     ) -> Result<(), Reason> {
         let found = self
             .origins(path)
-            .ok_or_else(|| Reason::because("it is only an ancestor of a mount"))?;
+            .ok_or_else(|| Reason::because("the znode exists only as an ancestor of a mount"))?;
         if self.batch.is_some() && found.nodes.len() > 1 {
             return Err(Reason::NOT_IN_BATCH);
         }

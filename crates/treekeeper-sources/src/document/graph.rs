@@ -104,13 +104,15 @@ impl GraphError {
     fn expansion(message: String, at: Range<usize>) -> GraphError {
         GraphError {
             is_expansion: true,
-            ..GraphError::syntax(message, at)
-                .with_help("use fewer aliases, and none inside the value that it refers to")
+            ..GraphError::syntax(message, at).with_help("use fewer aliases, and avoid recursive aliases")
         }
     }
 
     fn too_deep(at: Range<usize>) -> GraphError {
-        GraphError::syntax(format!("it is nested more than {DEPTH_MAX} levels deep"), at)
+        GraphError::syntax(
+            format!("the document is nested more than {DEPTH_MAX} levels deep"),
+            at,
+        )
     }
 }
 
@@ -165,17 +167,19 @@ impl Builder {
     pub(super) fn alias(&mut self, anchor: usize, at: Range<usize>) -> Result<(), GraphError> {
         let Some(&node) = self.anchors.get(&anchor) else {
             if self.open.iter().any(|open| open.anchor == anchor) {
-                let message = "the alias refers to a value that contains it";
+                let message = "recursive aliases are not supported";
                 return Err(GraphError::expansion(message.to_owned(), at));
             }
             let error = GraphError::syntax("the alias refers to an anchor of an earlier document", at);
-            return Err(error.with_help("anchors are local to their document: define it again in this one"));
+            return Err(error
+                .with_help("anchors are local to their document: define the anchor again in this document"));
         };
         let size = self.graph.nodes[node].size;
         self.aliased = self.aliased.plus(size);
         if self.aliased.nodes > ALIASED_NODES_MAX || self.aliased.bytes > ALIASED_BYTES_MAX {
             let message = format!(
-                "the aliases up to here expand to more than {ALIASED_NODES_MAX} keys and values or {} MiB",
+                "the aliases up to this point expand to more than {ALIASED_NODES_MAX} keys and values or {} \
+                 MiB",
                 ALIASED_BYTES_MAX >> 20
             );
             return Err(GraphError::expansion(message, at));

@@ -175,7 +175,7 @@ impl<'a> Document<'a> {
 
     fn decoded(&self) -> Result<&str, SyntaxError> {
         match self.undecodable {
-            Some(at) => Err(SyntaxError::new(at, "it is not UTF-8")),
+            Some(at) => Err(SyntaxError::new(at, "invalid UTF-8")),
             None => Ok(&self.text),
         }
     }
@@ -232,8 +232,8 @@ pub fn json_error(text: &str, error: &serde_json::Error) -> SyntaxError {
     let message = error.to_string();
     let rest = &text[at..];
     let cause = match rest.chars().next() {
-        _ if ["//", "/*", "#"].iter().any(|it| rest.starts_with(it)) => "it has a comment",
-        Some('}' | ']') if text[..at].trim_end().ends_with(',') => "it has a trailing comma",
+        _ if ["//", "/*", "#"].iter().any(|it| rest.starts_with(it)) => "comments are not allowed",
+        Some('}' | ']') if text[..at].trim_end().ends_with(',') => "trailing commas are not allowed",
         _ => message.split(" at line ").next().unwrap_or_default(),
     };
     SyntaxError::new(at, cause.replace("EOF", "unexpected end of input"))

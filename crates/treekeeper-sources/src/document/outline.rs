@@ -174,7 +174,7 @@ impl<'a> Reader<'a> {
         let node = |span, kind| OutlineNode { span, kind };
         Ok(match event {
             _ if depth > DEPTH_MAX => {
-                let message = format!("it is nested more than {DEPTH_MAX} levels deep");
+                let message = format!("the document is nested more than {DEPTH_MAX} levels deep");
                 return Err(SyntaxError::new(span.start, message));
             }
             Event::Alias(_) => node(span, Kind::Alias),

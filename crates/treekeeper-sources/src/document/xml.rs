@@ -90,14 +90,16 @@ pub(super) fn check(text: &str) -> Result<(), SyntaxError> {
     let message = error.to_string().replace(&format!(" at {}", error.pos()), "");
     Err(match error {
         Error::UnclosedRootNode | Error::UnexpectedEndOfStream => {
-            SyntaxError::new(text.trim_end().len(), "the text ends inside an element")
+            SyntaxError::new(text.trim_end().len(), "unexpected end of input inside an element")
         }
-        Error::NoRootNode => SyntaxError::new(text.trim_end().len(), "there is no complete root element"),
+        Error::NoRootNode => {
+            SyntaxError::new(text.trim_end().len(), "the root element is missing or incomplete")
+        }
         Error::UnexpectedCloseTag(open, closed, _) if closed == WRAPPER => {
             SyntaxError::new(at, format!("the element '{open}' is not closed"))
         }
         Error::UnexpectedCloseTag(open, closed, _) if open == WRAPPER => {
-            SyntaxError::new(at, format!("the element '{closed}' was not opened"))
+            SyntaxError::new(at, format!("the closing tag '{closed}' has no opening tag"))
         }
         Error::UnknownToken(_) => SyntaxError::new(
             at,
@@ -119,7 +121,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
     if declared.len() > ENTITIES_MAX {
         return Err(SyntaxError::new(
             at,
-            format!("it declares more than {ENTITIES_MAX} entities"),
+            format!("the document declares more than {ENTITIES_MAX} entities"),
         ));
     }
 
@@ -265,7 +267,7 @@ mod tests {
         let many = format!("<!DOCTYPE a [{}]><a/>", "<!ENTITY e 'x'>".repeat(5_001));
         assert_eq!(
             check(&many).unwrap_err().message,
-            "it declares more than 5000 entities"
+            "the document declares more than 5000 entities"
         );
     }
 

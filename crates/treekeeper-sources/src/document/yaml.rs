@@ -23,7 +23,7 @@ pub struct Yaml {
 pub fn read(text: &str) -> Result<Yaml, GraphError> {
     // The parser would treat a NUL as the end of the text.
     if let Some(at) = text.find('\0') {
-        return Err(GraphError::syntax("it contains a NUL byte", at..at + 1));
+        return Err(GraphError::syntax("the text contains a NUL byte", at..at + 1));
     }
 
     let mut places = OffsetMap::new(text);

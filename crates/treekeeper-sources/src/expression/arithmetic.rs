@@ -70,7 +70,12 @@ pub fn unary(operator: &str, operand: &PyValue) -> EvalResult<PyValue> {
     if operator == "not" {
         return Ok(PyValue::Bool(!operand.is_true()));
     }
-    let wrong = || type_error(format!("{operator} does not accept a {}", operand.type_name()));
+    let wrong = || {
+        type_error(format!(
+            "unsupported operand type for {operator}: {}",
+            operand.type_name()
+        ))
+    };
     let number = number(operand).ok_or_else(wrong)?;
     match (operator, number) {
         ("-", Number::Float(value)) => Ok(PyValue::Float(-value)),
@@ -133,7 +138,7 @@ fn times_of(sequence: &PyValue, times: &PyValue) -> EvalResult<PyValue> {
     match number(times).as_ref().and_then(big) {
         Some(times) => repeat(sequence, &times),
         None => Err(type_error(format!(
-            "a {} cannot be repeated a {} times",
+            "cannot multiply {} by {}",
             sequence.type_name(),
             times.type_name()
         ))),

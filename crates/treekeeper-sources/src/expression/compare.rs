@@ -168,7 +168,10 @@ pub fn contains(container: &PyValue, item: &PyValue) -> EvalResult<bool> {
                 )),
             }
         }
-        other => Err(type_error(format!("`in` cannot search {}", other.type_name()))),
+        other => Err(type_error(format!(
+            "unsupported right operand type for `in`: {}",
+            other.type_name()
+        ))),
     }
 }
 

@@ -59,5 +59,5 @@ pub fn arithmetic(message: impl Into<String>) -> ExpressionError {
 /// Returns the error for a limit; `what` names it and its value.
 pub fn limit(what: impl Into<String>) -> ExpressionError {
     ExpressionError::new(Code::VALUE_TOO_LARGE, what)
-        .with_help("write the value itself instead of computing it, or make it smaller")
+        .with_help("use a literal value instead of an expression, or make the value smaller")
 }

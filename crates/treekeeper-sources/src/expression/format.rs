@@ -159,7 +159,7 @@ impl<'a> Arguments<'a> {
         let value = self
             .values
             .get(self.next)
-            .ok_or_else(|| wrong("there are not enough arguments for the format string"))?;
+            .ok_or_else(|| wrong("not enough arguments for the format string"))?;
         self.next += 1;
         Ok(value)
     }
@@ -287,7 +287,7 @@ fn key(format: &[u32], at: &mut usize, is_unicode: bool) -> EvalResult<PyValue> 
             });
         }
     }
-    Err(wrong("a name in the format string has no closing bracket"))
+    Err(wrong("a name in the format string has no closing parenthesis"))
 }
 
 /// Reads the flags, the width and the precision of a conversion; a `*` takes an argument.

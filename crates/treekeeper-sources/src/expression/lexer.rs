@@ -230,7 +230,7 @@ fn malformed(text: &str) -> ExpressionError {
     if is_octal {
         let decimal = text.trim_start_matches('0');
         return error.with_help(format!(
-            "a leading 0 makes it octal: write {decimal}, or '{text}' for text"
+            "a leading 0 makes the number octal: write {decimal}, or '{text}' for a string"
         ));
     }
     error

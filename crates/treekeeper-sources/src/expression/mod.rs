@@ -53,7 +53,7 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
             && let Some(text) = accidental_arithmetic(expression)
             && text.contains(&error.span.start)
         {
-            let help = "this looks like a date, an address or a range: put the whole value in quotes";
+            let help = "if the value is a date, an address or a range, put the whole value in quotes";
             return error.with_help(help);
         }
         error
@@ -104,7 +104,7 @@ pub fn evaluate_property(
 pub fn text(literals: &str) -> Result<Text, ExpressionError> {
     match evaluate(literals)?.into_value()? {
         Value::String(text) => Ok(text),
-        _ => Err(ExpressionError::new(Code::SYNTAX, "this is not a string").at(0..literals.len())),
+        _ => Err(ExpressionError::new(Code::SYNTAX, "expected a string").at(0..literals.len())),
     }
 }
 

@@ -159,10 +159,11 @@ impl Parser<'_> {
             return Ok(self.advance().end);
         }
         if matches!(self.peek(), Kind::End) {
-            return Err(
-                ExpressionError::new(Code::SYNTAX, format!("`{wanted}` is missing at the end"))
-                    .at(self.span()),
-            );
+            return Err(ExpressionError::new(
+                Code::SYNTAX,
+                format!("expected `{wanted}` at the end of the expression"),
+            )
+            .at(self.span()));
         }
         Err(self.unexpected())
     }
@@ -182,7 +183,7 @@ impl Parser<'_> {
             Kind::Operator("=") => ExpressionError::new(Code::SYNTAX, "unexpected `=` in the value"),
             _ => {
                 let shown = treekeeper_model::printable(&self.text[token.span.clone()]).into_owned();
-                ExpressionError::new(Code::SYNTAX, format!("`{shown}` is not expected here"))
+                ExpressionError::new(Code::SYNTAX, format!("unexpected `{shown}`"))
             }
         };
         let error = error.at(token.span.clone());
@@ -196,9 +197,10 @@ impl Parser<'_> {
         self.depth += 1;
         // The outermost level is not inside anything.
         if self.depth > NESTING_MAX + 1 {
-            return Err(
-                limit(format!("the expression nests more than {NESTING_MAX} levels")).at(self.span()),
-            );
+            return Err(limit(format!(
+                "the expression is nested more than {NESTING_MAX} levels deep"
+            ))
+            .at(self.span()));
         }
         Ok(())
     }

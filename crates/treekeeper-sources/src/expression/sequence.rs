@@ -19,12 +19,9 @@ pub fn decode_ascii(bytes: &[u8]) -> EvalResult<Text> {
         None => Ok(Text::from(String::from_utf8_lossy(bytes).into_owned())),
         Some(place) => Err(ExpressionError::new(
             Code::NOT_TEXT,
-            format!(
-                "byte {place} of the byte string is not ASCII, so it cannot be combined with a \
-                 unicode string"
-            ),
+            format!("cannot combine a byte string with a unicode string: byte {place} is not ASCII"),
         )
-        .with_help("write both as u'...'")),
+        .with_help("write both strings as u'...'")),
     }
 }
 
@@ -158,7 +155,7 @@ fn pick(value: &PyValue, places: &[usize]) -> PyValue {
 }
 
 fn not_indexable(value: &PyValue) -> ExpressionError {
-    type_error(format!("a {} cannot be indexed", value.type_name()))
+    type_error(format!("a value of type {} cannot be indexed", value.type_name()))
 }
 
 /// Returns `owner[index]`.
@@ -188,7 +185,7 @@ pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
     match place.to_usize().filter(|place| *place < length) {
         None => Err(ExpressionError::new(
             Code::MISSING_KEY,
-            format!("the index is out of range: there are {length} elements"),
+            format!("the index is out of range: the length is {length}"),
         )),
         Some(place) => Ok(match owner {
             PyValue::List(items) | PyValue::Tuple(items) => items[place].clone(),

@@ -109,8 +109,8 @@ fn invalid_expressions_are_rejected_with_a_suggestion() {
     TK0202 [foo] the name foo is not defined (put strings in quotes: 'foo')
     TK0202 [yes] the name yes is not defined (write True, or put the string in quotes)
     TK0202 [nil] the name nil is not defined (write None, or put the string in quotes)
-    TK0201 [:] `:` is not expected here (put strings in quotes: 'localhost:8080')
-    TK0201 [.0] `.0` is not expected here (put strings in quotes: '10.0.0.1')
+    TK0201 [:] unexpected `:` (put strings in quotes: 'localhost:8080')
+    TK0201 [.0] unexpected `.0` (put strings in quotes: '10.0.0.1')
     TK0203 [__import__('os').system('x')] function calls are not supported (use only literal values and operators)
     TK0203 [None()] function calls are not supported (use only literal values and operators)
     TK0204 [a.b] attributes are not supported (put strings in quotes: '...')
@@ -125,15 +125,15 @@ fn invalid_expressions_are_rejected_with_a_suggestion() {
     TK0209 [1/0] division by zero
     TK0208 ['a' + 1] str + int is not supported (to insert a value into a string, write '...%s' % value)
     TK0206 ['\x4'] \x must be followed by 2 hexadecimal digits (for a literal backslash, write \\)
-    TK0207 [08] 08 is not a number (a leading 0 makes it octal: write 8, or '08' for text)
+    TK0207 [08] 08 is not a number (a leading 0 makes the number octal: write 8, or '08' for a string)
     TK0206 ['abc] the string has no closing quote (add ' at the end)
-    TK0210 ['%s %s' % 1] there are not enough arguments for the format string
+    TK0210 ['%s %s' % 1] not enough arguments for the format string
     TK0210 ['%q' % 1] %q is not a valid conversion (use %s for any value, %d for an integer and %% for a percent sign)
-    TK0211 [[1][5]] the index is out of range: there are 1 elements
-    TK0212 ['\xc3' + u'a'] byte 0 of the byte string is not ASCII, so it cannot be combined with a unicode string (write both as u'...')
+    TK0211 [[1][5]] the index is out of range: the length is 1
+    TK0212 ['\xc3' + u'a'] cannot combine a byte string with a unicode string: byte 0 is not ASCII (write both strings as u'...')
     TK0201 [] unexpected end of the expression
-    TK0201 [] `)` is missing at the end
-    TK0201 [;] `;` is not expected here
+    TK0201 [] expected `)` at the end of the expression
+    TK0201 [;] unexpected `;`
     ");
 }
 

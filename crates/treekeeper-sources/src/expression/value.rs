@@ -169,7 +169,7 @@ impl PyValue {
             PyValue::Text(_) => {
                 return Err(ExpressionError::new(
                     Code::NOT_JSON,
-                    "a lone surrogate is not a character and cannot be stored",
+                    "a string with an unpaired surrogate cannot be stored",
                 ));
             }
             PyValue::List(items) | PyValue::Tuple(items) => Value::Array(
@@ -224,7 +224,7 @@ fn key_text(key: PyValue) -> EvalResult<Text> {
         PyValue::Text(_) => {
             return Err(ExpressionError::new(
                 Code::NOT_JSON,
-                "a lone surrogate is not a character and cannot be stored",
+                "a string with an unpaired surrogate cannot be stored",
             ));
         }
         PyValue::None => Text::from("null"),

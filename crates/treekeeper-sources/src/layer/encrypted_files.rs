@@ -63,7 +63,7 @@ impl EncryptedFiles {
             let rule = rules.iter().rfind(|rule| rule.with == with)?;
             Some(Diagnostic {
                 code: Code::NOT_COMPARED,
-                ..rule.fault(&message, "only the machine that syncs needs the key")
+                ..rule.fault(&message, "only the machine that syncs needs the decryption key")
             })
         };
         files.into_iter().filter_map(warning).collect()
@@ -131,14 +131,15 @@ impl EncryptedFiles {
         let found = leaves(&source, &declared.mount, limits).map_err(|found| {
             let first = found
                 .first()
-                .map(|it| format!(" in line {} [{}]", it.place().0, it.code));
+                .map(|it| format!(" on line {} [{}]", it.place().0, it.code));
             let message = format!(
                 "the plaintext of {file} has an error{}",
                 first.unwrap_or_default()
             );
             self.fault(
                 &message,
-                "decrypt the file to correct it; without its suffix, its name must end in its format",
+                "decrypt the file and correct the error; check that the format's extension precedes the \
+                 encryption suffix in the file name",
             )
         })?;
 
@@ -157,7 +158,7 @@ impl EncryptedFiles {
             let message = format!("the plaintext of {file} has a key without a value");
             return Err(Box::new(self.fault(
                 &message,
-                "keys become znode names, which are not secret: give each one a value",
+                "give each key a value; keys become znode names, which are not secret",
             )));
         }
 

@@ -88,7 +88,7 @@ pub(super) fn overlays_differ(
         diagnostic(
             Code::OVERLAYS_DIFFER,
             message,
-            label(sources, place, "set to another value here"),
+            label(sources, place, "set to a different value here"),
         ),
         Some(secondary),
         "set the property in only one of the two files",
@@ -128,7 +128,11 @@ pub(super) fn node_twice(sources: &Sources, place: Place, first: Place, path: &s
 pub(super) fn nameless(sources: &Sources, place: Place) -> Diagnostic {
     let message = "a znode has no name".to_owned();
     with(
-        diagnostic(Code::BAD_NAME, message, label(sources, place, "only slashes")),
+        diagnostic(
+            Code::BAD_NAME,
+            message,
+            label(sources, place, "the path contains only slashes"),
+        ),
         None,
         "write the name after the slash",
     )
@@ -157,17 +161,17 @@ impl Limit {
             Limit::Path => (
                 Code::PATH_TOO_LONG,
                 "path_bytes",
-                format!("the path {path} has {actual} bytes"),
+                format!("the path {path} is {actual} bytes"),
             ),
             Limit::Data => (
                 Code::DATA_TOO_LONG,
                 "node_data_bytes",
-                format!("the data of {path} has {actual} bytes"),
+                format!("the data of {path} is {actual} bytes"),
             ),
             Limit::ChildNames => (
                 Code::CHILD_NAMES_TOO_LONG,
                 "child_names_bytes",
-                format!("the names of the children of {path} total {actual} bytes"),
+                format!("the child names of {path} total {actual} bytes"),
             ),
         };
         (code, message, format!("the limit is set by limits.{key}"))
@@ -198,11 +202,11 @@ pub(super) fn not_encodable(sources: &Sources, place: Place, path: &str, error: 
         ),
         EncodeError::NotUtf8 { .. } => (
             Code::BYTES_BESIDE_PROPERTIES,
-            "remove the bytes that are not UTF-8, or make it the only property",
+            "remove the bytes that are not UTF-8, or remove the znode's other properties",
         ),
     };
     with(
-        diagnostic(code, message, label(sources, place, "this one")),
+        diagnostic(code, message, label(sources, place, "this property")),
         None,
         help,
     )

@@ -159,15 +159,15 @@ fn conflicting_overlays_are_rejected_with_both_locations() {
         ("y.zkx", "/foo\n  a = 2\n  n = 1.0\n  l -> = \"/y\"\n"),
     ]), @"
     TK0303 two overlays set a of /foo to different values
-      at y.zkx:2 `a` set to another value here
+      at y.zkx:2 `a` set to a different value here
       and x.zkx:2 `a` first set here
       help: set the property in only one of the two files
     TK0303 two overlays set l -> of /foo to different values
-      at y.zkx:4 `l` set to another value here
+      at y.zkx:4 `l` set to a different value here
       and x.zkx:4 `l` first set here
       help: set the property in only one of the two files
     TK0303 two overlays set n of /foo to different values
-      at y.zkx:3 `n` set to another value here
+      at y.zkx:3 `n` set to a different value here
       and x.zkx:3 `n` first set here
       help: set the property in only one of the two files
     ");
@@ -179,7 +179,7 @@ fn all_errors_in_all_files_are_reported() {
         ("a.zk", "/foo\n/hosts\n  /x\n/treekeeper/x\n/role-locks\n  /db\n"),
         ("b.zk", "/bar\n/foo\n  /quux\n/p/q\n"),
         ("x.zkx", "/hosts-lock\n/bar\n  string_value = 7\n  /c\n    string_value = \"text\"\n"),
-    ]), @r#"
+    ]), @"
     TK0301 the top-level znode /treekeeper is reserved
       at a.zk:4 `/treekeeper/x` cannot be defined in a tree file
       help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
@@ -196,13 +196,13 @@ fn all_errors_in_all_files_are_reported() {
     TK0301 the top-level znode /hosts-lock is reserved
       at x.zkx:1 `/hosts-lock` cannot be defined in a tree file
       help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
-    TK0113 the properties of /bar cannot be stored: a lone string_value must be a byte string
-      at x.zkx:3 `string_value` this one
+    TK0113 the properties of /bar cannot be stored: string_value must be a byte string if it is the only property
+      at x.zkx:3 `string_value` this property
       help: remove the string's u prefix, or add another property
-    TK0113 the properties of /bar/c cannot be stored: a lone string_value must be a byte string
-      at x.zkx:5 `string_value` this one
+    TK0113 the properties of /bar/c cannot be stored: string_value must be a byte string if it is the only property
+      at x.zkx:5 `string_value` this property
       help: remove the string's u prefix, or add another property
-    "#);
+    ");
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn duplicate_znodes_written_as_paths_are_rejected() {
         ("x.zkx", "/c\n  /d\n/c/d\n  p = 1\n"),
     ]), @"
     TK0108 a znode has no name
-      at a.zk:4 `//` only slashes
+      at a.zk:4 `//` the path contains only slashes
       help: write the name after the slash
     TK0305 the znode /a/b is defined twice
       at a.zk:3 `/a/b` defined again here
@@ -308,13 +308,13 @@ fn limits_are_enforced_at_their_exact_boundaries() {
     TK0403 /ab/cd/ef is 3 levels deep
       at a.zk:4 `/ef` the limit is 2
       help: the limit is set by limits.depth
-    TK0404 the path /ab/cd/ef has 9 bytes
+    TK0404 the path /ab/cd/ef is 9 bytes
       at a.zk:4 `/ef` the limit is 8
       help: the limit is set by limits.path_bytes
-    TK0406 the data of /ab has 7 bytes
+    TK0406 the data of /ab is 7 bytes
       at a.zk:1 `/ab` the limit is 6
       help: the limit is set by limits.node_data_bytes
-    TK0407 the names of the children of /ab total 4 bytes
+    TK0407 the child names of /ab total 4 bytes
       at a.zk:1 `/ab` the limit is 3
       help: the limit is set by limits.child_names_bytes
     ");
@@ -327,8 +327,8 @@ fn non_utf8_bytes_in_json_properties_are_rejected() {
         ("x.zkx", "/a\n  other = 1\n"),
     ]), @r#"
     TK0114 the properties of /a cannot be stored: the byte string in "string_value" is not UTF-8
-      at a.zk:2 `string_value` this one
-      help: remove the bytes that are not UTF-8, or make it the only property
+      at a.zk:2 `string_value` this property
+      help: remove the bytes that are not UTF-8, or remove the znode's other properties
     "#);
 }
 

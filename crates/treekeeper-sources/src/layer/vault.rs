@@ -181,8 +181,10 @@ impl Vault {
             let is_nameless = ["", ".", ".."].contains(&plain.rsplit('/').next().unwrap_or_default());
             if plain != *path && (is_nameless || is_directory || !names.insert(plain.clone())) {
                 let message =
-                    format!("without its suffix, {file} has no name, or that of another file or directory");
-                return Err(vec![rule.fault(&message, "rename or delete one of them")]);
+                    format!("removing the suffix from {file} leaves a name that is empty or already in use");
+                return Err(vec![
+                    rule.fault(&message, "rename or delete this file or the conflicting entry"),
+                ]);
             }
 
             *path = plain;
@@ -377,7 +379,7 @@ impl Vault {
                 let file = &secret.file;
                 let allowed = limits.node_data_bytes;
                 let message =
-                    format!("with the plaintext of {file}, {path} exceeds the limit of {allowed} bytes");
+                    format!("after {file} is decrypted, {path} exceeds the limit of {allowed} bytes");
                 secret.rule.fault(&message, "make the value smaller")
             })?;
         Ok(Some((data, origin)))

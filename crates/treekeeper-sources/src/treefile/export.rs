@@ -84,7 +84,7 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
 
 fn unread(tree: &LiveTree, start: NodeId) -> Vec<(NodeId, String)> {
     let ids = tree.unread_from(start);
-    ids.map(|id| (id, "its ACL does not allow reading it".to_owned()))
+    ids.map(|id| (id, "the znode's ACL denies read access".to_owned()))
         .collect()
 }
 
@@ -121,7 +121,7 @@ fn round_trip(
     } = printed;
     let values = values.into_files();
     if !misread.is_empty() {
-        let reason = |id| (id, "its name cannot be written in a tree file".to_owned());
+        let reason = |id| (id, "the znode's name cannot be written in a tree file".to_owned());
         let found = misread.into_iter().map(reason).collect();
         return RoundTrip { text, values, found };
     }
@@ -146,10 +146,10 @@ fn round_trip(
             let text = std::str::from_utf8(&source.bytes).unwrap_or_default();
             let reason = match text.lines().nth(line).and_then(|line| read_back(line.trim())) {
                 Some(Line::Property { name, .. }) => {
-                    format!("its property {name} cannot be written in a tree file: {message}")
+                    format!("the property {name} cannot be written in a tree file: {message}")
                 }
                 Some(Line::Unrecognized) => {
-                    "one of its property names cannot be written in a tree file".to_owned()
+                    "one of the znode's property names cannot be written in a tree file".to_owned()
                 }
                 _ => message.into_owned(),
             };
@@ -197,15 +197,15 @@ fn data(
 /// Checks that the parsed node at `place` has this name and these data; the error describes the difference.
 fn same(parsed: &FileTree, place: usize, name: &str, data: &Result<Vec<u8>, String>) -> Result<(), String> {
     let Some(node): Option<&FileNode> = parsed.nodes.get(place) else {
-        return Err("its line would not be parsed as a znode".to_owned());
+        return Err("the exported line would not be parsed as a znode".to_owned());
     };
     if *node.name != *name {
-        return Err(format!("its name would be parsed as {:?}", node.name));
+        return Err(format!("the znode's name would be parsed as {:?}", node.name));
     }
     let stored = encode(&stored::properties(node)).map_err(|error| error.to_string())?;
     match data {
         Ok(data) if *data == stored => Ok(()),
-        Ok(_) => Err("its properties would be parsed differently".to_owned()),
+        Ok(_) => Err("the znode's properties would be parsed differently".to_owned()),
         Err(error) => Err(error.clone()),
     }
 }

@@ -34,10 +34,11 @@ pub enum NotReadable {
     Submodule,
     #[error("is not a regular file")]
     Special,
-    #[error("has {bytes} bytes; the limit for a znode is {allowed}")]
+    #[error("is {bytes} bytes; the limit for a znode is {allowed}")]
     TooLarge { bytes: u64, allowed: usize },
     #[error(
-        "is named {count} times, and the copies of all such files have {bytes} bytes; the limit is {allowed}"
+        "is referenced {count} times; all repeated files total {bytes} bytes, which exceeds the limit of \
+         {allowed}"
     )]
     Repeated { count: u64, bytes: u64, allowed: u64 },
 }
@@ -56,8 +57,8 @@ impl FileValues {
             FileValues::Names if key == "string_value" => return Ok(Value::Bytes(path.into_bytes().into())),
             FileValues::Names => return Ok(Value::String(Text::from(path))),
             FileValues::Unread => {
-                let message = "file references are not available here, because the text is read without \
-                     its directory";
+                let message =
+                    "file references are not supported here, because the input has no base directory";
                 return Err(fault(message.to_owned(), "write the value inline"));
             }
             FileValues::Read(files) => files.get(&path),
@@ -69,7 +70,7 @@ impl FileValues {
             Some(Err(reason)) => {
                 let help = match reason {
                     NotReadable::Repeated { .. } => {
-                        "store it once and link to it, or raise limits.repeated_file_bytes"
+                        "store the value once and link to it, or raise limits.repeated_file_bytes"
                     }
                     _ => "commit a regular file no larger than limits.node_data_bytes",
                 };
@@ -77,7 +78,7 @@ impl FileValues {
             }
             None => {
                 let help = "the path is relative to the directory of this tree file";
-                return Err(fault(format!("there is no file {shown}"), help));
+                return Err(fault(format!("the file {shown} does not exist"), help));
             }
         };
 
@@ -131,7 +132,7 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
     // `spelled` normalizes the path, so "." covers every way to name the directory itself.
     if spelled(&path) == "." || path.chars().any(char::is_control) {
         return Err(fault(
-            "this is not a file path".to_owned(),
+            "invalid file path".to_owned(),
             "write `name = @\"directory/file\"`",
         ));
     }

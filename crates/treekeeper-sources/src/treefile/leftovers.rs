@@ -27,14 +27,14 @@ impl GitFilterOutput {
             return Some(GitFilterOutput {
                 code: Code::GIT_CRYPT,
                 what: "git-crypt's ciphertext",
-                help: "remove its pattern from .gitattributes, and encrypt it with sops or age under an \
-                       [[encrypted]] rule",
+                help: "remove the file's pattern from .gitattributes, and encrypt the file with sops or age \
+                       under an [[encrypted]] rule",
             });
         }
         is_lfs_pointer(file).then_some(GitFilterOutput {
             code: Code::LFS_POINTER,
             what: "a Git LFS pointer",
-            help: "commit the file itself: remove its pattern from .gitattributes, and add it again",
+            help: "commit the file itself: remove its pattern from .gitattributes, and add the file again",
         })
     }
 }

@@ -43,7 +43,7 @@ impl<'a> Report<'a> {
         self.found.sort_by_key(|(line, _)| *line);
         if self.left_out > 0 {
             let message = format!(
-                "{} more errors omitted: `limits.diagnostics` is {}",
+                "{} more errors omitted (`limits.diagnostics` is {})",
                 self.left_out, self.limit
             );
             let end = self.source.bytes.len();
@@ -123,8 +123,7 @@ impl<'a> Report<'a> {
         } else if content.ends_with(':') {
             "write a type after the colon, or remove the colon: `/name : type`"
         } else if content.starts_with('/') {
-            "write a type after a colon, `/name : type`, and quote a name with spaces, `/ 'a \
-             name'`"
+            "put a colon before a type (`/name : type`), or quote a name that contains spaces (`/ 'a name'`)"
         } else if content.ends_with('=') {
             "write a value after `=`: `name = 'text'`"
         } else {
@@ -143,7 +142,7 @@ impl<'a> Report<'a> {
         self.helped(
             Code::BAD_LINK,
             span,
-            "this link lacks a name or a target, or has too many words",
+            "this link must have exactly one name and one target",
             help,
         );
     }
@@ -151,7 +150,7 @@ impl<'a> Report<'a> {
     pub(super) fn between_indents(&mut self, span: Range<usize>, indents: Vec<usize>) {
         let indents: Vec<String> = indents.iter().map(usize::to_string).collect();
         let help = match &indents[..] {
-            [] => "no line can be indented less than the first one".to_owned(),
+            [] => "no line can be indented less than the first line".to_owned(),
             [one] => {
                 format!("indent by {one}, or deeper than the previous line")
             }
@@ -163,13 +162,13 @@ impl<'a> Report<'a> {
         self.helped(
             Code::INDENT,
             span,
-            "the indentation matches no earlier line",
+            "the indentation does not match any earlier line",
             help,
         );
     }
 
     pub(super) fn under_property(&mut self, span: Range<usize>) {
-        let help = "indent it like the property above, or move it below a znode";
+        let help = "align the line with the property above, or move the line below a znode";
         self.helped(
             Code::BELOW_PROPERTY,
             span,
@@ -212,7 +211,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn root_property(&mut self, span: Range<usize>) {
-        let help = "indent it below its znode; the root cannot have properties";
+        let help = "indent the property below its znode; the root cannot have properties";
         self.helped(
             Code::ROOT_PROPERTY,
             span,
@@ -228,7 +227,7 @@ impl<'a> Report<'a> {
             Code::BAD_TARGET,
             span,
             message,
-            "remove the character: it moves, hides or reorders text",
+            "remove the character, which can move, hide or reorder text",
         );
     }
 
@@ -276,8 +275,8 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn byte_order_mark(&mut self, span: Range<usize>) {
-        let message = "the file has a byte order mark in the middle";
-        let help = "remove it: a byte order mark is allowed only at the start";
+        let message = "unexpected byte order mark in the middle of the file";
+        let help = "remove the byte order mark; it is allowed only at the start of the file";
         self.helped(Code::BYTE_ORDER_MARK, span, message, help);
     }
 
@@ -291,13 +290,13 @@ impl<'a> Report<'a> {
         self.helped(
             Code::CONFLICT_MARKER,
             span,
-            "the file contains an unresolved merge conflict; the rest of it was not read",
+            "the file contains an unresolved merge conflict; the rest of the file was not read",
             "resolve the conflict, and remove the <<<<<<<, ======= and >>>>>>> lines",
         );
     }
 
     pub(super) fn nul(&mut self, at: usize) {
-        let help = "remove it, or write '\\x00' in a string; save the file as UTF-8, not UTF-16";
+        let help = "remove the byte, or write '\\x00' in a string; save the file as UTF-8, not UTF-16";
         self.helped(Code::NUL_BYTE, at..at + 1, "the line contains a NUL byte", help);
     }
 
@@ -321,7 +320,7 @@ impl<'a> Report<'a> {
                     "the byte string in {key} is not UTF-8, so it must be the znode's only \
                          value"
                 );
-                let help = "remove the other properties, or write text";
+                let help = "remove the other properties, or use UTF-8 text";
                 self.helped(Code::BYTES_BESIDE_PROPERTIES, span, message, help);
             }
         }
@@ -341,7 +340,7 @@ impl<'a> Report<'a> {
 
     pub(super) fn file_too_long(&mut self, limit: usize) {
         let message = format!(
-            "the file has {} bytes; the limit is {limit}",
+            "the file is {} bytes; the limit is {limit}",
             self.source.bytes.len()
         );
         self.helped(
@@ -353,7 +352,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn line_too_long(&mut self, at: usize, length: usize, limit: usize) {
-        let message = format!("the line has {length} bytes; the limit is {limit}");
+        let message = format!("the line is {length} bytes; the limit is {limit}");
         self.helped(
             Code::LINE_TOO_LONG,
             at..at,
@@ -373,7 +372,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn path_too_long(&mut self, span: Range<usize>, length: usize, limit: usize) {
-        let message = format!("the znode's path has {length} bytes; the limit is {limit}");
+        let message = format!("the znode's path is {length} bytes; the limit is {limit}");
         self.helped(
             Code::PATH_TOO_LONG,
             span,
@@ -383,7 +382,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn too_many_nodes(&mut self, span: Range<usize>, limit: usize) {
-        let message = format!("the file has more than {limit} znodes; the rest was not read");
+        let message = format!("the file has more than {limit} znodes; the rest of the file was not read");
         self.helped(
             Code::TOO_MANY_NODES,
             span,
@@ -397,7 +396,7 @@ impl<'a> Report<'a> {
             .iter()
             .rposition(|byte| *byte == b'\n')
             .map_or(0, |end| end + 1);
-        let message = format!("the znode's data has {length} bytes; the limit is {limit}");
+        let message = format!("the znode's data is {length} bytes; the limit is {limit}");
         self.helped(
             Code::DATA_TOO_LONG,
             span,
@@ -407,7 +406,8 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn child_names_too_long(&mut self, span: Range<usize>, limit: usize) {
-        let message = format!("at this point, the names of the znode and its siblings exceed {limit} bytes");
+        let message =
+            format!("the names of this znode and its earlier siblings total more than {limit} bytes");
         self.helped(
             Code::CHILD_NAMES_TOO_LONG,
             span,
@@ -421,8 +421,8 @@ impl<'a> Report<'a> {
 pub(super) fn expression_help(name: &str, expression: &str, fault: usize) -> Option<String> {
     if name.contains(['\'', '"', '=']) {
         return Some(format!(
-            "the name was parsed as {name}, because without spaces the line is split at the \
-             last `=`; write `name = value`"
+            "the name was parsed as {name}, because a line without spaces is split at the last `=`; write \
+             `name = value`"
         ));
     }
     if expression.starts_with('>') {
@@ -432,7 +432,7 @@ pub(super) fn expression_help(name: &str, expression: &str, fault: usize) -> Opt
     match before.matches('\n').count() {
         0 if opens_text(expression) => Some("close the string with the same three quotes".to_owned()),
         0 if leaves_open(expression) => {
-            Some("a value must fit on one line: close its brackets there".to_owned())
+            Some("a value must fit on one line: close its brackets on the same line".to_owned())
         }
         0 => None,
         below => Some(format!("the error is on line {} of the string", below + 1)),

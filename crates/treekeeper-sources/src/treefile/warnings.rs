@@ -94,7 +94,7 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
             Code::QUOTES_IN_NAME,
             at..at + name.len(),
             format!("the quotes are part of the name {name}"),
-            "remove them: only a name with spaces needs quotes",
+            "remove the quotes: only a name with spaces needs them",
         ));
     }
     if name.starts_with('/') {
@@ -102,9 +102,8 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
             source,
             Code::SLASH_IN_PROPERTY,
             at..at + name.len(),
-            format!("this is {what} called {name}, not a znode"),
-            "write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove \
-             the slash",
+            format!("this line defines {what} named {name}, not a znode"),
+            "for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash",
         ));
     }
 
@@ -117,7 +116,7 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
         source,
         Code::COMPUTED_TEXT,
         value + found.start..value + found.end,
-        "this is evaluated as arithmetic".to_owned(),
+        "this value is evaluated as arithmetic".to_owned(),
         "put a date, an address or a range in quotes; for arithmetic, put spaces around the \
          operators",
     ))
@@ -143,21 +142,21 @@ mod tests {
     #[test]
     fn names_with_a_slash_and_unquoted_dates_produce_warnings() {
         insta::assert_snapshot!(warned("/t\n  /ds=2026-01-01\n  /a -> /b\n  since = [1, 2026-01-02]\n"), @"
-        warning[TK0501]: this is a property called /ds, not a znode
+        warning[TK0501]: this line defines a property named /ds, not a znode
          --> t.zk:2:3
           |
         2 |   /ds=2026-01-01
           |   ^^^
-          = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
+          = help: for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash
 
-        warning[TK0501]: this is a link called /a, not a znode
+        warning[TK0501]: this line defines a link named /a, not a znode
          --> t.zk:3:3
           |
         3 |   /a -> /b
           |   ^^
-          = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
+          = help: for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash
 
-        warning[TK0502]: this is evaluated as arithmetic
+        warning[TK0502]: this value is evaluated as arithmetic
          --> t.zk:4:15
           |
         4 |   since = [1, 2026-01-02]
@@ -192,7 +191,7 @@ mod tests {
     #[test]
     fn secret_values_are_masked_in_warnings() {
         insta::assert_snapshot!(warned("/t\n  password = 2026-01-02\n"), @"
-        warning[TK0502]: this is evaluated as arithmetic
+        warning[TK0502]: this value is evaluated as arithmetic
          --> t.zk:2:14
           |
         2 |   password = •••

@@ -55,7 +55,7 @@ impl Rule {
     /// The claims that are missing; `is_for_jobs` says that nobody signs in with the rule.
     pub fn check(&self, is_for_jobs: bool) -> Result<(), String> {
         if self.claims.is_empty() {
-            return Err("it has no `claims`, so it would admit every account of the issuer".to_owned());
+            return Err("the rule has no `claims`, so it would admit every account of the issuer".to_owned());
         }
 
         let is_of_user = |(name, value): (&String, &String)| {
@@ -141,7 +141,7 @@ pub fn why_no_role(rules: &[Rule], claims: &Claims) -> Option<&'static str> {
     let has_pointer = claim(claims, "_claim_names.groups").is_some() || claims.contains_key("hasgroups");
     if has_pointer && rules.clone().any(|rule| rule.claims.contains_key("groups")) {
         return Some(
-            "the provider left out the groups because there are too many; match an app role in `roles` \
+            "the provider omitted the groups because there are too many; match an app role in `roles` \
              instead",
         );
     }
@@ -151,7 +151,7 @@ pub fn why_no_role(rules: &[Rule], claims: &Claims) -> Option<&'static str> {
     };
     rules
         .any(|rule| is_theirs(rule) && rule.lacks_verified_email(claims))
-        .then_some("the provider does not say that the email address is verified")
+        .then_some("the provider does not report the email address as verified")
 }
 
 /// Returns the roles that the rules grant, each with its stages.

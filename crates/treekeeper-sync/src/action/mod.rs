@@ -148,7 +148,7 @@ impl ActionKind {
         let mut schema = self.arguments()(&mut settings.into_generator()).to_value();
         schema["additionalProperties"] = false.into();
         schema["properties"]["reason"] = json!({
-            "description": "Why; it is kept in the audit log.", "type": ["string", "null"], "maxLength": REASON_MAX,
+            "description": "The reason, which is recorded in the audit log.", "type": ["string", "null"], "maxLength": REASON_MAX,
         });
         schema
     }

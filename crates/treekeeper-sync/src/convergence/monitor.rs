@@ -120,7 +120,7 @@ impl Status {
                 status: printable(field()?).into_owned(),
             })
         };
-        read().ok_or_else(|| "the status is no record of an agent".to_owned())
+        read().ok_or_else(|| "the status is not a valid agent record".to_owned())
     }
 }
 
@@ -170,7 +170,7 @@ pub fn host(
                 Critical,
                 format!("Version mismatch (status: {version}, cluster: {wanted})"),
             ),
-            None if host.is_denied() => finding(Critical, "No permission to read the version of the host"),
+            None if host.is_denied() => finding(Critical, "No permission to read the host's version"),
             None => finding(Critical, "No version information for host"),
             Some(reported) if reported != version => finding(
                 Critical,
@@ -304,7 +304,7 @@ mod tests {
         0 running deploy
         1 Too long deploying a (running deploy; 300 > 200)
         2 Too long deploying a (running deploy; 3900 > 600)
-        2 the status is no record of an agent
+        2 the status is not a valid agent record
         1 Cluster version is None
         0 Paused
         ");

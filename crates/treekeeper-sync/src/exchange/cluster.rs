@@ -203,7 +203,7 @@ impl ReadCluster {
                 continue;
             }
             let NodeData::Properties(properties) = decode(&node.data) else {
-                let fault = RecordFault::Damaged(path, "it is not a JSON object".to_owned());
+                let fault = RecordFault::Damaged(path, "the data is not a JSON object".to_owned());
                 self.hosts.push(Host::new(name, fault.into()));
                 continue;
             };

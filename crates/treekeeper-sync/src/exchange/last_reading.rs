@@ -53,7 +53,7 @@ impl LastReading {
         let hosts = |it: &ClusterReading| it.hosts_node.clone().map(|it| (it.properties, it.data_version));
         if now.state != self.cluster.state || hosts(&now) != hosts(&self.cluster) {
             return Err(CommitAnswer::Unknown(
-                "the state has changed while the connection was broken".to_owned(),
+                "the cluster state changed while the connection was down".to_owned(),
             ));
         }
         self.connection = connection;

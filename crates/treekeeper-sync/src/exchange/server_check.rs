@@ -98,7 +98,7 @@ impl ServerCheck {
     fn send(&mut self) -> ExchangeStep<ServerCheckAnswer> {
         if self.tries == TRIES_MAX {
             return ExchangeStep::End(Err(Fault::Interrupted {
-                action: "asking about the plan".to_owned(),
+                action: "checking the plan".to_owned(),
                 tries: TRIES_MAX,
             }));
         }
@@ -182,7 +182,7 @@ impl Exchange for ServerCheck {
                 at_most: PAUSE,
                 watched: None,
             },
-            reply => ExchangeStep::End(Err(Fault::unexpected("asking about", "the plan", &reply))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("checking", "the plan", &reply))),
         }
     }
 }

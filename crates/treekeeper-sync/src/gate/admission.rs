@@ -87,7 +87,7 @@ impl Admission {
         if let Some(failed) = &self.undoes {
             return match reading.pin() {
                 _ if current.as_ref() != Some(failed) => {
-                    Some(refused("another commit was deployed meanwhile"))
+                    Some(refused("another commit was deployed in the meantime"))
                 }
                 Some(_) => Some(refused("the cluster is pinned")),
                 None => reading
@@ -150,7 +150,7 @@ impl Admission {
             .iter()
             .any(|host| host.known_version().is_some_and(|version| version.is(commit)));
         (!goes_back && !is_known && !is_on_hosts)
-            .then(|| refused("a rollback cannot take a stage to a new commit"))
+            .then(|| refused("a rollback cannot deploy a new commit to a stage"))
     }
 
     /// Returns whether a commit that has a whole failed change is refused.
@@ -176,14 +176,17 @@ impl Admission {
         {
             let cause = whole.map(|whole| format!(" with {}", whole.description()));
             return Some(format!(
-                "it has the same tree as {failed:.12}, which failed here{}",
+                "the commit has the same tree as {failed:.12}, which failed here{}",
                 cause.unwrap_or_default()
             ));
         }
         if self.holds_undone
             && let Some(whole) = whole
         {
-            return Some(format!("it still has {}, which failed here", whole.description()));
+            return Some(format!(
+                "the commit still contains {}, which failed here",
+                whole.description()
+            ));
         }
 
         let replaced = self.admitted_at.as_ref()?;
@@ -203,7 +206,7 @@ pub fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option
             .is_some_and(|state| state.to.as_ref() == Some(commit));
     (!is_there).then(|| Withheld {
         commit: commit.clone(),
-        why: "it was replaced during this heal".to_owned(),
+        why: "the commit was replaced during this heal".to_owned(),
         lift: LiftBlocker::FailedCommit,
     })
 }

@@ -58,7 +58,8 @@ pub enum Blocker {
     Rewritten { deployed: Revision, target: Revision },
     /// The tree was deployed from another repository.
     #[error(
-        "this tree was deployed from another repository (root commit {recorded:.12}, this one has {ours:.12})"
+        "this tree was deployed from another repository (root commit {recorded:.12}; this repository has \
+         {ours:.12})"
     )]
     OtherRepository {
         /// Root commit in the state.
@@ -68,7 +69,7 @@ pub enum Blocker {
     },
     /// The tree was deployed from the same repository, but with other settings for reading its files.
     #[error(
-        "earlier syncs of this tree read {}, but this one would read {}",
+        "earlier syncs of this tree read {}, but this sync would read {}",
         recorded.against(ours).0, recorded.against(ours).1
     )]
     OtherMeaning {
@@ -81,7 +82,7 @@ pub enum Blocker {
     #[error("the cluster is pinned {}", pin.reported())]
     Pinned { pin: Pin },
     /// The syncer before used another lock, so that the two would not exclude each other.
-    #[error("earlier syncs of this tree took {}, but this one would take {}", recorded.locks(), ours.locks())]
+    #[error("earlier syncs of this tree used {}, but this sync would use {}", recorded.locks(), ours.locks())]
     OtherLock {
         /// The style in the state.
         recorded: LockStyle,
@@ -89,7 +90,7 @@ pub enum Blocker {
         ours: LockStyle,
     },
     /// The hosts of the cluster are at another node than the configured one.
-    #[error("this cluster keeps its hosts at {recorded}, but this configuration uses {ours}")]
+    #[error("this cluster's hosts znode is {recorded}, but this configuration uses {ours}")]
     OtherHosts {
         /// The node in the state.
         recorded: HostsPath,
@@ -191,7 +192,7 @@ fn hosts_have(hosts: &[String]) -> String {
 fn likewise(more: usize) -> String {
     match more {
         0 => String::new(),
-        more => format!(" (and {more} more like it)"),
+        more => format!(" (and {more} more of the same kind)"),
     }
 }
 
@@ -206,8 +207,8 @@ fn others(more: usize) -> String {
 fn stop(note: Option<&str>, since: Option<Timestamp>) -> String {
     match (note, since) {
         (Some(note), _) => format!(" {note}"),
-        (None, Some(since)) => format!(" since {since}, by a host or by hand"),
-        (None, None) => ", by a host or by hand".to_owned(),
+        (None, Some(since)) => format!(" since {since} (by a host or a manual edit)"),
+        (None, None) => " (by a host or a manual edit)".to_owned(),
     }
 }
 
@@ -222,7 +223,7 @@ fn history(relation: Relation, deployed: &Revision, target: &Revision) -> String
             format!("the deployed commit {deployed:.12} is not in the repository")
         }
         Relation::Diverged | Relation::Same | Relation::Forward => {
-            format!("{target:.12} is behind: it lacks the deployed commit {deployed:.12}")
+            format!("{target:.12} is behind: it does not contain the deployed commit {deployed:.12}")
         }
     }
 }

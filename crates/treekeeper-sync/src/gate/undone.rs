@@ -80,7 +80,7 @@ impl UndoneChange {
 
         let changes = by_origin
             .iter()
-            .map(|(origin, paths)| format!("the change of {} from {origin}", listed(paths, NAMED_MAX)));
+            .map(|(origin, paths)| format!("the change to {} from {origin}", listed(paths, NAMED_MAX)));
         Some(Recurrence {
             is_whole,
             changes: changes.collect(),

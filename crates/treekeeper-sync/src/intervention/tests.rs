@@ -257,13 +257,13 @@ fn lost_stop_reply_is_resolved_by_rereading_the_cluster() {
     read Versions
     write /hosts@7 {"note":1,"version":null}, /treekeeper/state@3 stop {"at":"2026-01-02T03:04:05Z","by":"ops@bastion","hosts_data_version":8,"reason":null,"replaced":"\"v1\""}, pin null
     reopen Versions
-    unknown: the connection was lost while setting the version, and the version now has a different value
+    unknown: the connection was lost while setting the cluster version, which now has a different value
     "#);
     assert_snapshot!(conversation(stop(None), &[running, lost(), lost()]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":null}, /treekeeper/state@3 stop {"at":"2026-01-02T03:04:05Z","by":"ops@bastion","hosts_data_version":8,"reason":null,"replaced":"\"v1\""}, pin null
     reopen Versions
-    unknown: the connection was lost while setting the version, and the version now has a different value
+    unknown: the connection was lost while setting the cluster version, which now has a different value
     "#);
 }
 
@@ -281,11 +281,11 @@ fn version_conflicts_are_retried_a_bounded_number_of_times() {
         said.lines().filter(|line| line.starts_with("write")).count(),
         TRIES_MAX
     );
-    assert_snapshot!(said.lines().last().unwrap(), @"failed: cannot set the version: other clients changed it 5 times in a row");
+    assert_snapshot!(said.lines().last().unwrap(), @"failed: cannot set the cluster version: other clients changed it 5 times in a row");
     assert_snapshot!(conversation(Command::Pause { reason: None }, &[running, Answer::Refused(OpFault::NoAuth)]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":false}, /treekeeper/state@3 stop null, pin null
-    failed: permission denied when setting the version
+    failed: permission denied when setting the cluster version
     "#);
 }
 
@@ -322,7 +322,7 @@ fn resume_restores_the_version_from_before_the_stop() {
     "#);
     assert_snapshot!(conversation(named(false), &[Cluster::at("\"v1\"").answer()]), @"
     read Versions
-    refused[TK1117]: the live tree is at c0ffeec0ffee, the last deployed commit, and not at the requested version
+    refused[TK1117]: the live tree is at c0ffeec0ffee (the last deployed commit), not at the requested cluster version
     ");
     let applying =
         Cluster::at("null").with_state(|state| state.phase = treekeeper_model::cluster::Phase::Applying);
@@ -337,11 +337,11 @@ fn resume_restores_the_version_from_before_the_stop() {
 fn resume_and_pause_are_refused_in_invalid_states() {
     assert_snapshot!(conversation(RESUME, &[Cluster::at("\"v1\"").answer()]), @"
     read Versions
-    refused[TK1117]: the hosts are not stopped or paused: their version is v1
+    refused[TK1117]: the hosts are neither stopped nor paused: the cluster version is v1
     ");
     assert_snapshot!(conversation(RESUME, &[Cluster::without_state("null").answer()]), @"
     read Versions
-    refused[TK1117]: no previous version is recorded
+    refused[TK1117]: no previous cluster version is recorded
     ");
     assert_snapshot!(conversation(Command::Pause { reason: None }, &[Cluster::at("null").answer()]), @"
     read Versions

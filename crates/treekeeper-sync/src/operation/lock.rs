@@ -127,7 +127,7 @@ pub async fn repeat_gates(
 
     if progress.batches.is_some() && !reading.marker_stands() {
         let failure = Failure::new(
-            "another client changed the version or the state while the batches were being applied",
+            "another client changed the cluster version or state while the batches were being applied",
         );
         return Err(End::Failed(failure.with_code(Code::PLAN_STALE).with_remedy(Inspect::Cluster)).into());
     }

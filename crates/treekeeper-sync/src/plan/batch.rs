@@ -122,7 +122,7 @@ impl WireSizes {
 
 /// The error for a change that exceeds the request size limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a transaction that writes {path} would have {bytes} bytes; the server's limit is {bytes_max}")]
+#[error("a transaction that writes {path} would be {bytes} bytes; the server's limit is {bytes_max}")]
 pub struct TooLarge {
     pub path: ZnodePath,
     /// The bytes of a request that holds only this change and the fence.

@@ -160,7 +160,7 @@ pub fn conflict_texts(plan: &Plan) -> impl Iterator<Item = String> {
         let result = if is_refused {
             "so the sync is refused"
         } else {
-            "and the commit wins"
+            "and the commit takes precedence"
         };
         let merged = plan.merged.get(path).filter(|_| !plan.secret.has(path));
         let keys = merged.map(|keys| format!(" ({})", listed(&keys.overwritten, NAMED_MAX)));
@@ -242,7 +242,11 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
         thousands(counts.create),
         thousands(counts.set),
         thousands(counts.delete),
-        if blocked { " It cannot be applied." } else { "" },
+        if blocked {
+            " The plan cannot be applied."
+        } else {
+            ""
+        },
     )
 }
 
@@ -390,7 +394,7 @@ impl<S: LineSink> Display<'_, S> {
                 "" => String::new(),
                 words => format!(" ({words})"),
             };
-            let text = format!("? {path} is no longer in the files and is kept, {znodes}{go_by}");
+            let text = format!("? {path} ({znodes}) is no longer in the files and is kept{go_by}");
             self.line(Colour::None, &text)?;
         }
 

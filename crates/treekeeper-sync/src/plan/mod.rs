@@ -262,8 +262,8 @@ impl OrphanReason {
     pub fn reason(self) -> Option<&'static str> {
         match self {
             OrphanReason::NotRequested => None,
-            OrphanReason::InUse => Some("an application has ephemeral znodes there"),
-            OrphanReason::Unread => Some("its ACL does not allow reading it"),
+            OrphanReason::InUse => Some("it contains an application's ephemeral znodes"),
+            OrphanReason::Unread => Some("its ACL denies read access"),
             OrphanReason::Protected => Some("it is protected"),
             OrphanReason::Mounted => Some("there are mounts below it"),
             OrphanReason::Collections => Some("Solr uses it"),

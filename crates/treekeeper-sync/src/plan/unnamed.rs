@@ -115,10 +115,10 @@ impl fmt::Display for TakeoverLosses {
             ("was never synced", "were never synced")
         };
         match self.roots.len().saturating_sub(1) {
-            0 => write!(formatter, "{first} {singular} by treekeeper, and contains")?,
+            0 => write!(formatter, "{first} {singular} by treekeeper and contains")?,
             more => write!(
                 formatter,
-                "{first} and {more} more {plural} by treekeeper, and contain"
+                "{first} and {more} more {plural} by treekeeper and contain"
             )?,
         }
 

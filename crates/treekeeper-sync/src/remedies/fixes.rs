@@ -6,15 +6,15 @@ use treekeeper_model::remedy::{FileRemedy, Fix};
 pub(super) fn of_file(step: &FileRemedy) -> &'static str {
     match step {
         FileRemedy::Replan => {
-            "nothing was written, and no flag overrides this: review the changes, then create a \
-             new plan with `treekeeper plan --out FILE`"
+            "nothing was written; review the changes, then create a new plan with \
+             `treekeeper plan --out FILE` (no flag overrides this check)"
         }
         FileRemedy::ReplanOrFinish => {
             "the tree is between two commits: create a new plan (`treekeeper plan --out FILE`) \
              and apply it, or finish with `treekeeper sync`"
         }
         FileRemedy::OtherRepository => {
-            "pass the plan's repository with `--url`, or create a plan from this one with \
+            "pass the plan's repository with `--url`, or create a plan from this repository with \
              `treekeeper plan --out FILE`"
         }
         FileRemedy::NamePlan => "pass a file written by `plan --out`",
@@ -22,13 +22,12 @@ pub(super) fn of_file(step: &FileRemedy) -> &'static str {
             "create a new plan with this release: `treekeeper plan --out FILE`"
         }
         FileRemedy::ReplanUnedited => {
-            "a saved plan can only be applied unmodified; create a new one with `treekeeper \
-             plan --out FILE`"
+            "a saved plan can only be applied unmodified; create a new plan with `treekeeper plan --out FILE`"
         }
         FileRemedy::SavePlanElsewhere => {
             "choose a file in a writable directory: `treekeeper plan --out FILE`"
         }
-        FileRemedy::TakeSnapshot => "create one with `treekeeper export --snapshot FILE`",
+        FileRemedy::TakeSnapshot => "create a snapshot with `treekeeper export --snapshot FILE`",
         FileRemedy::SaveSnapshotElsewhere => {
             "choose a file in a writable directory: `treekeeper export --snapshot FILE`"
         }
@@ -39,8 +38,7 @@ pub(super) fn of_file(step: &FileRemedy) -> &'static str {
 pub(super) fn fixing(fix: &Fix) -> &'static str {
     match fix {
         Fix::GrantAccess => {
-            "grant the permission to treekeeper's identity, or configure an identity that has \
-             it in [auth]"
+            "grant the permission to treekeeper's identity, or configure an authorized identity in [auth]"
         }
         Fix::RaiseQuota => {
             "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it"
@@ -49,31 +47,33 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
             "check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes \
              or ids"
         }
-        Fix::CreateZnode => "create it first, or correct the path",
+        Fix::CreateZnode => "create the znode first, or correct the path",
         Fix::ShrinkValue => {
-            "make the value smaller, or raise jute.maxbuffer on every server and `jute_maxbuffer` in [limits]"
+            "reduce the size of the value, or raise jute.maxbuffer on every server and `jute_maxbuffer` in \
+             [limits]"
         }
         Fix::SetClusterVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
         Fix::RepairHostsNode => {
-            "inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`"
+            "inspect the znode with `treekeeper tree`, then set the cluster version with \
+             `treekeeper resume VERSION`"
         }
         Fix::GrantRead => {
             "grant read permission to treekeeper's identity, or add the znode to `ignore` in \
              [ownership] if git does not manage it"
         }
         Fix::SetAsText => {
-            "replace the text with `string_value='...'`, or import a tree file that has the properties"
+            "replace the text with `string_value='...'`, or import a tree file that defines the properties"
         }
         Fix::ShrinkHostsData => "every batch rewrites this znode: move unrelated data to another znode",
         Fix::ChooseHostsPath => {
-            "if it belongs to another program, set `path` in [hosts] to another znode; \
-             otherwise set the version with `treekeeper resume VERSION`"
+            "if the znode belongs to another program, set `path` in [hosts] to another znode; otherwise, set \
+             the cluster version with `treekeeper resume VERSION`"
         }
         Fix::RepairState => {
-            "use the treekeeper release that wrote it, or a newer one; if a manual edit damaged \
-             it, delete it, and the next sync recreates it"
+            "use the treekeeper release that wrote the state, or a newer release; if a manual edit damaged \
+             the state znode, delete the znode (the next sync recreates it)"
         }
-        Fix::CorrectProtectedGlob => "if a manual edit damaged it, correct the glob there",
+        Fix::CorrectProtectedGlob => "if a manual edit damaged the state znode, correct the invalid glob",
         Fix::ConfigureRepository => {
             "pass --url GIT_URL, or set `url` in [git] of the machine configuration \
              (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan \
@@ -81,7 +81,8 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
         }
         Fix::NameCommit => "pass a commit: `treekeeper blame PATH --revision REV`",
         Fix::CorrectTreeDirectory => {
-            "pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case"
+            "pass the directory that contains the tree files with `--path`; tree file names must end in \
+             lowercase `.zk` or `.zkx`"
         }
         Fix::ConfigureDecryption => {
             "nothing was written; check that the file is encrypted for this machine's key, and check \
@@ -93,15 +94,15 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
              \"NAME\" }`"
         }
         Fix::UseVersionCommands => "use `treekeeper stop`, `resume VERSION` or `pause`",
-        Fix::Resume => "`treekeeper status` shows the cause of the stop, and how to lift it",
+        Fix::Resume => "`treekeeper status` shows why the cluster is stopped and how to lift the stop",
         Fix::DeployVersion => {
-            "deploy it with `treekeeper sync --revision VERSION`; to let hosts run it with the \
-             current tree, use `treekeeper resume VERSION --force`"
+            "deploy the commit with `treekeeper sync --revision VERSION`; to let hosts run that commit with \
+             the current tree, use `treekeeper resume VERSION --force`"
         }
         Fix::NameVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
         Fix::NameAnotherVersion => {
-            "to set another version, pass it as an argument; `resume --sync` and `resume \
-             --heal` resume automatic syncs and self-healing"
+            "to set another cluster version, pass it as an argument; to resume automatic syncs or \
+             self-healing, use `resume --sync` or `resume --heal`"
         }
     }
 }

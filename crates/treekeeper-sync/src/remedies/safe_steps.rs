@@ -15,12 +15,15 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
     let advice: String = match lift {
         LiftBlocker::Stop => {
             return vec![Step::inspect(
-                "see the cause of the stop, and how to lift it",
+                "see why the cluster is stopped and how to lift the stop",
                 Subject::Status,
             )];
         }
         LiftBlocker::Pause => {
-            return vec![Step::inspect("see the pause, and how to end it", Subject::Status)];
+            return vec![Step::inspect(
+                "see the active pause and how to end it",
+                Subject::Status,
+            )];
         }
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
@@ -28,7 +31,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Conflict(paths) => return drift(paths, true),
         LiftBlocker::FailedCommit => return vec![push_fix()],
         LiftBlocker::Rejected(commit) => {
-            return failed(&format!("`retry {commit:.12}` gives it another chance"));
+            return failed(&format!("`retry {commit:.12}` allows another attempt"));
         }
         LiftBlocker::Approval { stage, commit } => return vec![approve(stage, commit)],
         LiftBlocker::Turn => return promotion(None),
@@ -37,16 +40,16 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             let text = "start the agents of the missing hosts, or use `hosts remove` or `hosts drain`";
             return vec![
                 Step::new(StepKind::Decide, text),
-                Step::inspect("list them", Subject::Hosts),
+                Step::inspect("list the hosts", Subject::Hosts),
             ];
         }
         LiftBlocker::SilentHosts => format!(
-            "if {HOSTS_PATH} belongs to another program, set `path` in [hosts] to another znode; if these \
-             are hosts, start their agents"
+            "if {HOSTS_PATH} belongs to another program, set `path` in [hosts] to another znode; if its \
+             children are hosts, start their agents"
         ),
         LiftBlocker::UnreadHosts => "grant read permission to treekeeper's identity".into(),
         LiftBlocker::ConfiguredHosts => {
-            "start their agents, or require fewer hosts in [hosts] (`list`, `min`)".into()
+            "start the agents of the offline hosts, or require fewer hosts in [hosts] (`list`, `min`)".into()
         }
         LiftBlocker::Canaries => "start the agent on a canary, or change `canary` in [hosts]".into(),
         LiftBlocker::Rewritten => {
@@ -55,17 +58,18 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Behind => "pull, or rebase onto the deployed commit".into(),
         LiftBlocker::Takeover => "use the repository and the settings of the earlier syncs".into(),
         LiftBlocker::OtherRepository => {
-            "use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it"
+            "use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one \
+             repository"
                 .into()
         }
         LiftBlocker::OtherCluster(root) => format!(
-            "exclude it with `protect = [\"{0}/**\"]` in [delete] of the repository file; if \
+            "exclude the other cluster with `protect = [\"{0}/**\"]` in [delete] of the repository file; if \
              that cluster no longer exists, delete {0}{STATE_PATH} and {0}{HOSTS_PATH} manually",
             printable(root.as_str())
         ),
         LiftBlocker::NoFiles(moved_to) => format!(
-            "to follow a move, add `--path {} --adopt` and set `git.path`; to define nothing on purpose, \
-             commit an empty `.zk` file",
+            "if the files were moved, add `--path {} --adopt` and set `git.path`; if the tree is meant to be \
+             empty, commit an empty `.zk` file",
             word(moved_to.as_deref().unwrap_or("NEW"))
         ),
         LiftBlocker::OtherBranch { recorded, ours } => other_branch(recorded.as_deref(), ours),
@@ -73,11 +77,13 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::FirstConflict(_) => {
             "to keep the live value, copy it into the repository and commit".into()
         }
-        LiftBlocker::Backup => "raise `bytes_max` in [backup] or allow writing to /treekeeper/backups".into(),
-        LiftBlocker::OutsideStages => "use the configuration that has the stages".into(),
+        LiftBlocker::Backup => {
+            "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups".into()
+        }
+        LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
         LiftBlocker::UnreadStops(cluster) => format!(
-            "in {cluster}, grant read permission on {PAUSES_PATH}; if it is damaged, delete it, and repeat \
-             any stop or pause that still applies"
+            "in {cluster}, grant read permission on {PAUSES_PATH}; if that znode is damaged, delete it and \
+             repeat any stop or pause that still applies"
         ),
         LiftBlocker::Veto => "fix the problem that the command reports, or change [[before_sync]] in the \
              machine configuration"
@@ -91,12 +97,12 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         | LiftBlocker::WorldReadable(_)
         | LiftBlocker::WiderAcl => of_acls(lift),
         LiftBlocker::Configset(_) => {
-            "keep the files, or first delete the collections or give them another configset".into()
+            "keep the files, or first delete the collections or switch them to another configset".into()
         }
         LiftBlocker::Reindex(_) => "commit the schema as a new configset, index into a new collection, and \
              switch an alias to it"
             .into(),
-        LiftBlocker::UncheckedIndex(_) => "try again once Solr can list its segments".into(),
+        LiftBlocker::UncheckedIndex(_) => "retry once Solr can list the index segments".into(),
         LiftBlocker::SolrBuffer => {
             "restart each Solr node with a higher -Djute.maxbuffer in SOLR_OPTS, or split the file".into()
         }
@@ -110,7 +116,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
 pub fn push_fix() -> Step {
     Step::new(
         StepKind::Decide,
-        "push a fix or a revert, and then see how to deploy it",
+        "push a fix or a revert, then see how to deploy the new commit",
     )
     .showing(Subject::NewStatus)
 }
@@ -183,8 +189,7 @@ fn failed(second_chance: &str) -> Vec<Step> {
 }
 
 fn promotion(skippable: Option<&(String, Revision)>) -> Vec<Step> {
-    let mut steps =
-        vec![Step::new(StepKind::Wait, "wait for the gates of the stage").showing(Subject::Fleet)];
+    let mut steps = vec![Step::new(StepKind::Wait, "wait for the stage gates").showing(Subject::Fleet)];
     if let Some((stage, commit)) = skippable {
         steps.push(
             Step::new(StepKind::Override, "as an admin, promote")
@@ -214,7 +219,7 @@ fn other_branch(recorded: Option<&str>, ours: &str) -> String {
             "add `--branch {}` to stay on the cluster's branch, or {switch}",
             word(recorded)
         ),
-        None => format!("the cluster's branch is gone; restore it, or add {switch}"),
+        None => format!("the cluster's branch no longer exists; restore the branch, or add {switch}"),
     }
 }
 
@@ -234,25 +239,25 @@ fn of_acls(lift: &LiftBlocker) -> String {
         LiftBlocker::Admin => {
             "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule"
         }
-        LiftBlocker::Identities => "list every identity of treekeeper under `self` in [acl.principals]",
+        LiftBlocker::Identities => "list all of treekeeper's identities under `self` in [acl.principals]",
         LiftBlocker::WiderAcl => {
-            "find out who changed the ACL; then set `mode = \"enforce\"` in [acl] so that the sync closes \
-             it first, or add the principal to the rule"
+            "find out who changed the ACL; then set `mode = \"enforce\"` in [acl] so that the sync restricts \
+             the ACL first, or add the principal to the rule"
         }
         LiftBlocker::Replaceable => {
-            "grant `c` and `d` on the znode to `self` and not to `anyone`, or remove `d` and `a` \
-             for other clients from the ACL of its parent"
+            "grant `c` and `d` on the znode to `self` and not to `anyone`; alternatively, revoke `d` and `a` \
+             on the parent znode from other clients"
         }
         LiftBlocker::WorldReadable(Some(with)) => {
             return format!(
-                "close the znode with an [[acl.rule]] (an existing one needs `mode = \"enforce\"` in [acl]), \
-                 or set `allow_world_readable = true` in [decrypt.{}]",
+                "restrict access with an [[acl.rule]] (an existing znode needs `mode = \"enforce\"` in \
+                 [acl]), or set `allow_world_readable = true` in [decrypt.{}]",
                 printable(with)
             );
         }
         // This is `WorldReadable(None)`: anyone could read decrypted data whose `[decrypt]` section is
         // unknown.
-        _ => "replace or delete the data first",
+        _ => "replace or delete the decrypted data first",
     };
     hint.to_owned()
 }
@@ -261,7 +266,10 @@ fn delete_budget(planned: usize, command: Command) -> String {
     match command {
         // An edit has no command line that could be repeated with overrides.
         Command::Edit => {
-            format!("review the plan (`--dry-run`), then add `--allow-delete {planned}` to allow it once")
+            format!(
+                "review the plan (`--dry-run`), then add `--allow-delete {planned}` to allow the deletions \
+                 once"
+            )
         }
         Command::Sync => "review the deletions; `--dry-run` shows the whole plan".into(),
         Command::Plan | Command::Apply | Command::Rollback | Command::Serve => {
@@ -271,9 +279,9 @@ fn delete_budget(planned: usize, command: Command) -> String {
 }
 
 fn first_sync(command: Command) -> String {
-    let mut hint = "add the znodes to keep to git, or list them in `protect` of [delete]".to_owned();
+    let mut hint = "to keep znodes, add them to git or list them in `protect` under [delete]".to_owned();
     if matches!(command, Command::Apply | Command::Rollback) {
-        hint += "; to delete the rest, list its top-level znode in `take_over` of [delete] of the machine \
+        hint += "; to delete the rest, add the top-level znode to `take_over` in [delete] of the machine \
                  configuration";
     }
     hint
@@ -282,17 +290,17 @@ fn first_sync(command: Command) -> String {
 fn protected(protected_by: ProtectedBy) -> &'static str {
     match protected_by {
         ProtectedBy::Configuration => {
-            "remove the glob from `protect` in [delete] of the machine configuration \
-             (`--allow-delete` does not override it)"
+            "remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does \
+             not override the protection)"
         }
         ProtectedBy::Repository => {
-            "remove the glob from the repository file and sync that commit, then delete the \
-             znodes in a later commit (`--allow-delete` does not override it)"
+            "remove the glob from the repository file and sync that commit, then delete the znodes in a \
+             later commit (`--allow-delete` does not override the protection)"
         }
         ProtectedBy::Cluster => {
-            "one commit cannot both remove a protection and delete the protected znodes: sync a \
-             commit that only removes the glob, then one that deletes (`--allow-delete` does \
-             not override it)"
+            "one commit cannot both remove a protection and delete the protected znodes: sync a commit that \
+             only removes the glob, then delete the znodes in a later commit (`--allow-delete` does not \
+             override the protection)"
         }
     }
 }

@@ -147,13 +147,14 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
 /// Returns the effect of an option on one blocker, since some options override several.
 pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
     match (lift, option) {
-        (LiftBlocker::Turn, _) => "skips the queue of the stage",
+        (LiftBlocker::Turn, _) => "skips the stage's queue",
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
-        (LiftBlocker::FailedCommit, _) => "deploys the failed files again",
+        (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
         (LiftBlocker::Canaries, _) => {
-            "continues without a canary (hosts still wait for a known one until it returns or is drained)"
+            "continues without a canary (hosts still wait for a known canary until it is back online or \
+             drained)"
         }
-        (LiftBlocker::Identities, _) => "removes the access of the other identities",
+        (LiftBlocker::Identities, _) => "revokes access for the other identities",
         (_, Override::Force) => "does not wait for the hosts",
         (_, Override::OnDrift(_)) => Override::Repair.declaration().consequence,
         _ => option.declaration().consequence,

@@ -14,11 +14,11 @@ use super::{FORMAT, SCHEMA, Snapshot};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// Not JSON, or truncated.
-    #[error("it is not valid JSON, or is truncated")]
+    #[error("the file is truncated or is not valid JSON")]
     NotJson,
-    #[error("it is not a treekeeper snapshot")]
+    #[error("the file is not a treekeeper snapshot")]
     NotASnapshot,
-    #[error("its schema is {found}, but this release reads 1 to {SCHEMA}")]
+    #[error("unsupported schema version {found} (this release supports 1 to {SCHEMA})")]
     Schema { found: i64 },
     /// A field is absent or has an impossible value.
     #[error("{place}: {fault}")]
@@ -42,8 +42,7 @@ impl Snapshot {
             found => return Err(SnapshotError::Schema { found }),
         };
         let secrets = Fields::new(top.get("secrets")?, "secrets")?;
-        let key = HashKey::parse(&secrets.text("key")?)
-            .ok_or_else(|| secrets.fault("key", "it is not a valid key"))?;
+        let key = HashKey::parse(&secrets.text("key")?).ok_or_else(|| secrets.fault("key", "invalid key"))?;
         Ok(Snapshot {
             taken: top.text("taken")?,
             by: top.text("by")?,
@@ -70,7 +69,7 @@ impl<'a> Fields<'a> {
             }),
             _ => Err(SnapshotError::Field {
                 place: place.to_owned(),
-                fault: "it is not an object",
+                fault: "expected an object",
             }),
         }
     }
@@ -91,36 +90,37 @@ impl<'a> Fields<'a> {
     }
 
     fn get(&self, key: &str) -> Result<&'a Value, SnapshotError> {
-        self.find(key).ok_or_else(|| self.fault(key, "it is missing"))
+        self.find(key)
+            .ok_or_else(|| self.fault(key, "the field is missing"))
     }
 
     fn number(&self, key: &str) -> Result<i64, SnapshotError> {
         match self.get(key)? {
             Value::Int(number) => Ok(*number),
-            _ => Err(self.fault(key, "it is not an integer")),
+            _ => Err(self.fault(key, "expected an integer")),
         }
     }
 
     fn version(&self, key: &str) -> Result<DataVersion, SnapshotError> {
         let number = i32::try_from(self.number(key)?);
-        let number = number.map_err(|_| self.fault(key, "it is not a data version"))?;
+        let number = number.map_err(|_| self.fault(key, "expected a data version"))?;
         Ok(DataVersion(number))
     }
 
     fn text(&self, key: &str) -> Result<String, SnapshotError> {
-        text(self.get(key)?).ok_or_else(|| self.fault(key, "it is not a string"))
+        text(self.get(key)?).ok_or_else(|| self.fault(key, "expected a string"))
     }
 
     fn list(&self, key: &str) -> Result<&'a [Value], SnapshotError> {
         match self.get(key)? {
             Value::Array(items) => Ok(items),
-            _ => Err(self.fault(key, "it is not a list")),
+            _ => Err(self.fault(key, "expected a list")),
         }
     }
 
     fn texts(&self, key: &str) -> Result<Vec<String>, SnapshotError> {
         let texts = self.list(key)?.iter().map(text).collect::<Option<Vec<_>>>();
-        texts.ok_or_else(|| self.fault(key, "not every item is a string"))
+        texts.ok_or_else(|| self.fault(key, "expected a list of strings"))
     }
 }
 
@@ -175,7 +175,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         reading.state = state.with_roots(Some((&roots, DataVersion(0))));
         match reading.state.state() {
             Some(state) => reading.hosts_path = state.hosts.clone(),
-            None => return Err(top.fault("state", "this release does not support its value")),
+            None => return Err(top.fault("state", "this release does not support the value")),
         }
     }
     Ok(reading)
@@ -188,17 +188,17 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
     for (place, item) in nodes.iter().enumerate() {
         let mut node = Fields::new(item, &format!("znode {}", place + 1))?;
         let path = node.text("path")?;
-        let path = ZnodePath::of_server(&path).ok_or_else(|| node.fault("path", "it is not a znode path"))?;
+        let path = ZnodePath::of_server(&path).ok_or_else(|| node.fault("path", "expected a znode path"))?;
         node.place = format!("znode {}", printable(path.as_str()));
 
-        let no_parent = || node.fault("path", "its parent is not listed before it");
+        let no_parent = || node.fault("path", "the znode must be listed after its parent");
         let parent = path
             .parent()
             .and_then(|parent| tree.find(&parent))
             .ok_or_else(no_parent)?;
         let name = path.names().last().ok_or_else(no_parent)?;
         if tree.child(parent, name).is_some() {
-            return Err(node.fault("path", "it is listed twice"));
+            return Err(node.fault("path", "the znode is listed twice"));
         }
 
         let content = content(&node)?;
@@ -214,7 +214,7 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
         None => Ok(tree),
         Some((id, _)) => Err(SnapshotError::Field {
             place: format!("children of znode {}", printable(tree.path(*id).as_str())),
-            fault: "it does not match the number in the file",
+            fault: "the count does not match the number of children in the file",
         }),
     }
 }
@@ -222,11 +222,11 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
 fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
     let data = match (node.find("properties"), node.find("hex")) {
         (Some(properties @ Value::Object(_)), _) => json(properties),
-        (Some(_), _) => return Err(node.fault("properties", "it is not an object")),
+        (Some(_), _) => return Err(node.fault("properties", "expected an object")),
         // Schema 1 has raw data in this form.
         (None, Some(digits)) => text(digits)
             .and_then(|digits| from_hex(&digits))
-            .ok_or_else(|| node.fault("hex", "it is not hexadecimal"))?,
+            .ok_or_else(|| node.fault("hex", "expected hexadecimal digits"))?,
         (None, None) => Vec::new(),
     };
     Ok(LiveNode {

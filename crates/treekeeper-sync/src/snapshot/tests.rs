@@ -170,21 +170,21 @@ fn invalid_files_are_rejected_with_their_position() {
         Snapshot::parse(b"[1]").unwrap_err().to_string(),
     ];
     insta::assert_snapshot!(faults.join("\n"), @"
-    it is not valid JSON, or is truncated
-    it is not a treekeeper snapshot
-    its schema is 3, but this release reads 1 to 2
-    key of secrets: it is not a valid key
-    others of the file: not every item is a string
-    a host: it is not an object
-    state of the file: this release does not support its value
-    path of znode 1: it is not a znode path
-    path of znode /router/raw: its parent is not listed before it
-    path of znode /crm/providers: it is listed twice
-    children of znode /crm: it does not match the number in the file
-    version of znode /crm: it is not an integer
-    properties of znode /crm: it is not an object
-    ephemeral of znode /crm/providers/192.0.2.1:80: it is not an integer
-    it is not a treekeeper snapshot
+    the file is truncated or is not valid JSON
+    the file is not a treekeeper snapshot
+    unsupported schema version 3 (this release supports 1 to 2)
+    key of secrets: invalid key
+    others of the file: expected a list of strings
+    a host: expected an object
+    state of the file: this release does not support the value
+    path of znode 1: expected a znode path
+    path of znode /router/raw: the znode must be listed after its parent
+    path of znode /crm/providers: the znode is listed twice
+    children of znode /crm: the count does not match the number of children in the file
+    version of znode /crm: expected an integer
+    properties of znode /crm: expected an object
+    ephemeral of znode /crm/providers/192.0.2.1:80: expected an integer
+    the file is not a treekeeper snapshot
     ");
 }
 

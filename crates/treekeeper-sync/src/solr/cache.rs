@@ -45,7 +45,7 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
         let path = path_of(&configset.path, name);
         if node.is_unread() {
             warnings.push(format!(
-                "{} cannot be read: if it includes a changed file, Solr does not load that change",
+                "{} cannot be read; if it includes a changed file, Solr will not load that change",
                 printable(path.as_str())
             ));
             continue;
@@ -93,7 +93,7 @@ pub(super) fn recreations(
     for (path, data) in created(configset) {
         if data.len() > RECREATED_BYTES_MAX {
             warnings.push(format!(
-                "if {} has existed before, restart Solr's nodes, which may have cached it",
+                "if {} existed before, restart the Solr nodes, which may have cached the old file",
                 printable(path.as_str())
             ));
             continue;

@@ -224,8 +224,8 @@ impl ChangedConfigsets {
         let losses = self.0.iter().filter_map(|configset| {
             let loses = configset.loses?;
             Some(format!(
-                "the plan leaves {} without {loses}; a sync is refused if a Solr collection uses it, which \
-                 a snapshot does not show",
+                "the plan leaves {} without {loses}; a sync will be refused if a Solr collection uses this \
+                 configset (snapshots do not record configset usage)",
                 printable(configset.path.as_str())
             ))
         });
@@ -365,7 +365,7 @@ impl PlanEffect {
                     [collections, handlers].map(|all| listed(&Vec::from_iter(all), NAMED_REVIEW_MAX));
                 notes.push(
                     printable(&format!(
-                        "{}: handlers not tried in {collections}: {handlers}",
+                        "{}: handlers not tested in {collections}: {handlers}",
                         configset.name()
                     ))
                     .into_owned(),

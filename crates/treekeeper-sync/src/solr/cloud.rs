@@ -203,8 +203,8 @@ impl Collection {
     /// Says why a read-only collection is left out; safe to print.
     pub(super) fn read_only_warning(&self) -> String {
         format!(
-            "{} is read-only and is not reloaded, since that would break it; Solr loads the files when it \
-             becomes writable",
+            "{} is not reloaded, because a reload would break a read-only collection; Solr loads the files \
+             when the collection becomes writable",
             printable(&self.name)
         )
     }

@@ -189,9 +189,13 @@ impl fmt::Display for ConfigsetUsers {
         match self.unknown.first() {
             Some(unknown) if self.collections.is_empty() => {
                 let unknown = printable(unknown.as_str());
-                write!(formatter, "Solr may use it: {unknown} cannot be read")
+                write!(formatter, "Solr may use this configset: {unknown} cannot be read")
             }
-            _ => write!(formatter, "Solr uses it for {}", named(&self.collections)),
+            _ => write!(
+                formatter,
+                "Solr uses this configset for {}",
+                named(&self.collections)
+            ),
         }
     }
 }

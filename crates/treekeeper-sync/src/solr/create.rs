@@ -48,7 +48,7 @@ pub async fn check_nodes(solr: &impl Nodes, live: &BTreeSet<String>) -> Result<(
             != *live
         {
             return Err(format!(
-                "{node} sees other live nodes than this ZooKeeper has: it is starting, or belongs to \
+                "{node} reports different live nodes than this ZooKeeper: the node is starting or belongs to \
                  another cluster"
             ));
         }
@@ -126,7 +126,9 @@ async fn await_result(solr: &impl Nodes, id: &str, deadline: Duration) -> Result
             continue;
         };
         if body["status"]["state"] == "notfound" {
-            return Err(CreateFault::Unknown(format!("{node} has lost the request")));
+            return Err(CreateFault::Unknown(format!(
+                "{node} has no record of the request"
+            )));
         }
 
         let _ = solr
@@ -148,7 +150,7 @@ async fn await_result(solr: &impl Nodes, id: &str, deadline: Duration) -> Result
         };
     }
     Err(CreateFault::Unknown(format!(
-        "the request {id} did not end within {} s",
+        "the request {id} timed out after {} s",
         solr.timeout().as_secs()
     )))
 }
@@ -178,7 +180,7 @@ pub async fn try_handlers(solr: &impl Nodes, collection: &str, files: FileSet) -
                 response.status(),
                 response.error_message()
             ),
-            Err(why) => format!("was not tried: {why}"),
+            Err(why) => format!("was not tested: {why}"),
         };
         warnings.push(format!("{} of {collection} {outcome}", printable(&probe.handler)));
     }

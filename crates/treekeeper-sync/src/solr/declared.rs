@@ -44,8 +44,8 @@ impl DeclaredCollection {
         for (key, name) in [("name", &self.name), ("configset", &self.configset)] {
             if !is_name(name) {
                 return Err(format!(
-                    "`{key}` of a [[collection]] must be up to {NAME_BYTES_MAX} letters, digits and \
-                     `._-`, and begin with neither `.` nor `-`"
+                    "`{key}` of a [[collection]] must consist of 1 to {NAME_BYTES_MAX} letters, digits and \
+                     `._-`, and must not begin with `.` or `-`"
                 ));
             }
         }
@@ -64,7 +64,7 @@ impl DeclaredCollection {
         } else if self.shards == 0 {
             "`shards` must be at least 1".to_owned()
         } else if counts.iter().any(|count| *count > COUNT_MAX) {
-            format!("the numbers of shards and replicas are limited to {COUNT_MAX}")
+            format!("shard and replica counts are limited to {COUNT_MAX}")
         } else if self.nrt_replicas() + self.tlog_replicas == 0 {
             "`replicas` or `tlog_replicas` must be at least 1".to_owned()
         } else {
@@ -79,7 +79,7 @@ impl DeclaredCollection {
         Some(Diagnostic {
             code: Code::MISSING_CONFIGSET,
             message: format!(
-                "the collection {} needs {lacking}, which the repository lacks",
+                "the collection {} needs {lacking}, which is not in the repository",
                 self.name
             ),
             primary: label.clone(),

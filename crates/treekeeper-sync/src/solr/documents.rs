@@ -43,7 +43,11 @@ impl Documents {
                 .or_insert_with(|| (root, loader.document(file)));
         }
         let missing = Xml {
-            gaps: [("its file is missing or has another root element".to_owned(), None)].into(),
+            gaps: [(
+                "the file is missing or has an unexpected root element".to_owned(),
+                None,
+            )]
+            .into(),
             ..Xml::default()
         };
         Documents {

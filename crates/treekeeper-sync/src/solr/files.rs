@@ -141,7 +141,7 @@ impl<'a> Files<'a> {
                 .filter_map(|file| self.configset.changes.get(file))
             {
                 warnings.push(format!(
-                    "the change of {} has no effect, because the live {top} no longer includes it: \
+                    "the change to {} has no effect, because the live {top} no longer includes that file: \
                      capture or overwrite {top}",
                     lost.path()
                 ));
@@ -164,9 +164,9 @@ impl<'a> Files<'a> {
         let deleted = changes.find(|change| change.data().is_none())?;
         (self.after(CLASSIC_SCHEMA).is_some() && self.schema_in_use().is_none()).then(|| {
             format!(
-                "without {}, Solr converts {CLASSIC_SCHEMA} again, loses the changes of its Schema API, \
-                 and may use a cached schema until it restarts: capture the managed schema, or use \
-                 ClassicIndexSchemaFactory",
+                "without {}, Solr converts {CLASSIC_SCHEMA} again and loses changes made through the Schema \
+                 API; capture the managed schema, or use ClassicIndexSchemaFactory (Solr may also use a \
+                 cached schema until it restarts)",
                 deleted.path()
             )
         })
@@ -210,8 +210,8 @@ impl<'a> Files<'a> {
                 "keep only one managed schema".to_owned()
             };
             warnings.push(format!(
-                "the change of {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, \
-                 or {cure}",
+                "the change to {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, or \
+                 {cure}",
                 self.configset.path
             ));
         }

@@ -258,7 +258,8 @@ impl Evidence<'_> {
             let core = named(&[replica]);
             if !self.is_core_by_core || !replica.is_active() {
                 return Some(format!(
-                    "Solr did not reload {core}: it is recovering, or `url` in [solr] names another cluster"
+                    "Solr did not reload {core}: the replica is recovering, or `url` in [solr] points to \
+                     another cluster"
                 ));
             }
             let has = if self.collection.has_per_replica_state {
@@ -282,8 +283,8 @@ impl Evidence<'_> {
             return None;
         }
         Some(format!(
-            "no replica of {name} is active, as when Solr starts with files that it cannot parse; if the log \
-             of {} says so, deploy a fix or roll back, and then restart that node",
+            "no replica of {name} is active, possibly because Solr started with files that it cannot parse; \
+             if the log of {} shows a parse error, deploy a fix or roll back, then restart that node",
             named(passed_over)
         ))
     }
@@ -329,7 +330,7 @@ impl Evidence<'_> {
             None
         } else if had_failed {
             Some(StepResult::BrokenBefore(format!(
-                "the collection {name} was broken before this change, and still is: {cause}"
+                "the collection {name} was broken before this change and is still broken: {cause}"
             )))
         } else if (is_down && (self.was_down || replicas.iter().any(Replica::is_active)))
             || NOT_CONFIGURATION.iter().any(|words| cause.contains(words))
@@ -366,7 +367,7 @@ impl Evidence<'_> {
             return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
         }
         Some(StepResult::Refused(format!(
-            "Solr refused to reload {failure}; that node's log has the cause"
+            "Solr refused to reload {failure}; see that node's log for the cause"
         )))
     }
 }

@@ -81,7 +81,7 @@ impl LargeFile {
         self.excess(limits).or_else(|| {
             (is_first && !is_accepted).then(|| {
                 format!(
-                    "{}; a node without it loses its ZooKeeper connection",
+                    "{}; a node with a lower limit loses its ZooKeeper connection",
                     self.requirement()
                 )
             })

@@ -16,7 +16,8 @@ pub const CONFIG_FILE: &str = "solrconfig.xml";
 
 /// The warning for a [`CONFIG_FILE`] in a subdirectory.
 pub(super) const MISPLACED: &str = "is not at the top of its configset, so Solr does not read it: mount the \
-    directory that holds it, or set `subdirectory = \"conf\"` in the mount of all configsets";
+                                    directory that contains the file, or set `subdirectory = \"conf\"` in \
+                                    the mount of all configsets";
 
 /// The globs below `configs` that only Solr's APIs write.
 const API_WRITES: [&str; 5] = [

@@ -91,7 +91,7 @@ impl<'a> Loader<'a> {
     ) -> Option<T> {
         self.xml.files.insert(file.to_owned());
         if self.open.iter().any(|open| open == file) {
-            self.gap(format!("{file} is in a cycle of includes"), None);
+            self.gap(format!("{file} is part of an include cycle"), None);
             return None;
         }
         let Some(data) = self.files.0.get(file) else {
@@ -105,7 +105,7 @@ impl<'a> Loader<'a> {
             self.bytes += data.len();
             if has_unknown_encoding(data) {
                 self.xml.may_include_more = true;
-                return Err("is in an unknown encoding".to_owned());
+                return Err("uses an unknown encoding".to_owned());
             }
             read(self, &Document::new(data, Format::Xml).text)
         });
@@ -123,7 +123,7 @@ impl<'a> Loader<'a> {
             || self.bytes > EXPANDED_BYTES_MAX
         {
             let size = EXPANDED_BYTES_MAX >> 20;
-            format!("is beyond the limit of {INCLUDES_MAX} includes, {ELEMENTS_MAX} elements or {size} MiB")
+            format!("exceeds the limit of {INCLUDES_MAX} includes, {ELEMENTS_MAX} elements or {size} MiB")
         } else {
             return Ok(());
         };
@@ -210,7 +210,7 @@ impl<'a> Loader<'a> {
         let uri = declared.external[name];
         let Some(target) = resolve(file, uri) else {
             return self.gap(
-                format!("{file} has the entity {name} outside the configset"),
+                format!("{file} uses the entity {name}, which points outside the configset"),
                 Some(uri.as_bytes().into()),
             );
         };

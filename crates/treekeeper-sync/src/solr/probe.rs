@@ -59,7 +59,7 @@ const NEEDS_PARAMETER: [&str; 3] = [
 pub(super) enum Untried {
     #[error("{0}")]
     Silent(String),
-    #[error("it failed, and then {0}")]
+    #[error("the query failed, and then {0}")]
     AfterFailure(String),
 }
 
@@ -166,7 +166,7 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             {
                 evidence.doubted_handlers.insert(
                     handler.clone(),
-                    format!("has not answered since its failure: {why}"),
+                    format!("has not responded successfully since it failed: {why}"),
                 );
                 continue;
             }
@@ -186,7 +186,8 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
         // Only a handler that worked before the write counts against the commit.
         if answered.contains(handler) {
             let way_on = if NEEDS_PARAMETER.iter().any(|words| response.mentions(words)) {
-                " (if its clients always send that parameter, set `check_handlers = false` in [solr])"
+                " (if the handler's clients always send the missing parameter, set `check_handlers = false` \
+                 in [solr])"
             } else {
                 ""
             };
@@ -199,18 +200,18 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
         if must_answer {
             evidence.doubted_handlers.insert(
                 handler.clone(),
-                format!("responds with {status}, and is not known to have answered before the write"),
+                format!("responds with {status} but may have been failing before the write"),
             );
             continue;
         }
         evidence.warnings.push(format!(
-            "{handler} of {collection} responds with {status}, and was not tried before the write: \
-             check it"
+            "{handler} of {collection} responds with {status} and was not tested before the write; check the \
+             handler"
         ));
     }
     for (why, handlers) in skipped {
         let note = format!(
-            "{}: handlers not tried in {collection}: {} ({why})",
+            "{}: handlers not tested in {collection}: {} ({why})",
             owed.configset.name(),
             listed(&handlers, NAMED_REVIEW_MAX)
         );
@@ -304,7 +305,7 @@ impl Probe {
                 break;
             }
             if NOT_BUILT.iter().any(|words| response.mentions(words)) {
-                return Err(Untried::Silent("a suggester awaits its build".to_owned()));
+                return Err(Untried::Silent("a suggester has not been built yet".to_owned()));
             }
             solr.sleep(RETRY_PAUSE).await;
             nodes.rotate_left(1);

@@ -34,7 +34,7 @@ pub async fn reload(
     let attempted = match solr {
         _ if reloads.is_empty() => Ok(ReloadResults::default()),
         Some(solr) => attempt(solr, configsets, reloads).await,
-        None => Err("the machine configuration has no [solr]".to_owned()),
+        None => Err("the machine configuration has no [solr] section".to_owned()),
     };
     attempted.unwrap_or_else(|why| {
         let owed = |reload: &&Reload| ((*reload).clone(), StepResult::NoVerdict(why.clone()));
@@ -193,7 +193,7 @@ fn judge(
     }
     results.extend(unknown.map(|path| {
         let path = printable(path.as_str());
-        StepResult::NoVerdict(format!("{path} cannot be read, and may name another collection"))
+        StepResult::NoVerdict(format!("{path} cannot be read and may define another collection"))
     }));
     (reload, results.into_iter().max().unwrap_or(StepResult::Done))
 }

@@ -56,10 +56,13 @@ impl Response {
         Err(match (status, message) {
             (200, None) if self.body["responseHeader"]["status"] == 0 => return Ok(&self.body),
             (401, _) => "responded with 401: check `credentials` or `token` in [solr]".to_owned(),
-            (403, _) => "responded with 403: the user lacks a permission in security.json".to_owned(),
+            (403, _) => "responded with 403: the user is missing a permission in security.json".to_owned(),
             (_, Some(message)) => format!("responded with {status}: {}", one_line(message)),
             (200 | 404, None) => {
-                format!("responded with {status}, but not as Solr does; a URL usually ends in /solr")
+                format!(
+                    "responded with {status}, but the response is not from Solr; a Solr URL usually ends in \
+                     /solr"
+                )
             }
             (_, None) => format!("responded with {status}"),
         })
@@ -165,7 +168,7 @@ impl Response {
                 }
                 Ok(reloaded)
             })),
-            _ => Request::Ended(Err("has lost the reload request".to_owned())),
+            _ => Request::Ended(Err("has no record of the reload request".to_owned())),
         })
     }
 

@@ -273,7 +273,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
         let name = printable(&collection.name);
         let seconds = solr.timeout().as_secs();
         Err(format!(
-            "the reload of {name} did not end within {seconds} s{}",
+            "the reload of {name} timed out after {seconds} s{}",
             self.suspects()
         ))
     }

@@ -65,8 +65,8 @@ fn refused_reload_is_detected_despite_http_status_200() {
     assert!(refused.body().is_ok());
     assert_snapshot!(judge(&replicas, &recorded!(200, "reloaded"), None, false), @"Some(Done) []");
     assert_snapshot!(judge(&replicas, &refused, Some("no class"), false), @r#"Some(Refused("Solr refused to reload shop: no class")) []"#);
-    assert_snapshot!(judge(&replicas, &refused, None, false), @r#"Some(Refused("Solr refused to reload shop on 127.0.0.1:8983_solr: Unable to reload core [shop_shard1_replica_n1]; that node's log has the cause")) []"#);
-    assert_snapshot!(judge(&replicas, &refused, Some("no class"), true), @r#"Some(BrokenBefore("the collection shop was broken before this change, and still is: no class")) []"#);
+    assert_snapshot!(judge(&replicas, &refused, None, false), @r#"Some(Refused("Solr refused to reload shop on 127.0.0.1:8983_solr: Unable to reload core [shop_shard1_replica_n1]; see that node's log for the cause")) []"#);
+    assert_snapshot!(judge(&replicas, &refused, Some("no class"), true), @r#"Some(BrokenBefore("the collection shop was broken before this change and is still broken: no class")) []"#);
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn async_reload_yields_the_same_result_as_a_synchronous_reload() {
         recorded!(200, "refused").reloaded()
     );
     assert_snapshot!(ended(recorded!(200, "failed-in-overseer")).unwrap_err(), @"reports: Could not find collection : nope");
-    assert_snapshot!(ended(recorded!(200, "not-found")).unwrap_err(), @"has lost the reload request");
+    assert_snapshot!(ended(recorded!(200, "not-found")).unwrap_err(), @"has no record of the reload request");
 }
 
 #[test]

@@ -243,7 +243,7 @@ impl Driver {
         let (step, login) = match timeout(self.session.timeout() * 2 / 3, stepping).await {
             Ok(Ok((step, login))) => (step, Some(login)),
             _ => (
-                Err(SaslError::Unavailable("it did not finish in time".to_owned())),
+                Err(SaslError::Unavailable("the attempt timed out".to_owned())),
                 None,
             ),
         };

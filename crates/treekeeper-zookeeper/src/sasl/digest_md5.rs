@@ -61,14 +61,14 @@ impl Login for DigestLogin {
                     .split(',')
                     .any(|qop| qop.trim() == "auth")
                 {
-                    return Err(failed("the server demands a security layer"));
+                    return Err(failed("the server requires a security layer"));
                 }
                 Ok(SaslStep::Respond(
                     self.respond(find("realm").unwrap_or_default(), nonce),
                 ))
             }
             LoginStep::Proof(expected) if find("rspauth") == Some(expected) => Ok(SaslStep::Done),
-            LoginStep::Proof(_) => Err(failed("the server does not know the password")),
+            LoginStep::Proof(_) => Err(failed("the server did not prove that it has the password")),
         }
     }
 }

@@ -50,6 +50,6 @@ pub enum SaslError {
     #[error("the SASL login failed: {0}")]
     Failed(String),
     /// Another attempt may succeed, so the session reconnects, for as long as its timeout.
-    #[error("the SASL login is not possible now: {0}")]
+    #[error("the SASL login is temporarily unavailable: {0}")]
     Unavailable(String),
 }

@@ -13,7 +13,7 @@ const INTRODUCTION: &str = "The machine configuration of treekeeper, with every 
                             an error. `treekeeper config check` validates the file, and `treekeeper config \
                             show` shows where each value comes from.";
 const VARIABLES: &str = "Every key can also be set in the environment: for example, TREEKEEPER_GIT_URL sets \
-     git.url. Write lists there as in this file, or as comma-separated values.";
+                         git.url. In a variable, write a list as in this file, or as comma-separated values.";
 
 /// Returns a file that has every key as a comment.
 pub fn example() -> String {
@@ -76,9 +76,9 @@ pub fn manual() -> String {
 
     page.control("SH", ["FILES"]);
     page.text([roman(
-        "treekeeper reads /etc/treekeeper/treekeeper.toml, and then treekeeper/treekeeper.toml \
-         in the user's configuration directory, which overrides it. --config or \
-         TREEKEEPER_CONFIG selects another file instead.",
+        "treekeeper reads /etc/treekeeper/treekeeper.toml, and then treekeeper/treekeeper.toml in the user's \
+         configuration directory. The second file overrides the first. --config or TREEKEEPER_CONFIG selects \
+         another file instead.",
     )]);
     page.control("SH", ["SEE ALSO"]);
     page.text([roman("treekeeper(1), treekeeper-config(1)")]);

@@ -66,7 +66,7 @@ impl DaemonLog {
             Notice::Unreachable(problem) => say::problem_of(problem, Command::Serve),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),
             Notice::Elected(Role::Standby) if !self.quiet => {
-                say::say("Another replica is the leader; this one is on standby.");
+                say::say("Another replica is the leader; this replica is on standby.");
             }
             Notice::Action(entry) => self.action(entry),
             Notice::Elected(_) => {}
@@ -81,7 +81,7 @@ impl DaemonLog {
             ActionState::Pending => say::say(&format!("{by} requested: {}.", printable(&entry.request))),
             ActionState::Succeeded => say::say(&format!("Action {id} by {by} succeeded.")),
             state => say::warning(&format!(
-                "action {id} by {by}, {}: {}",
+                "action {id} by {by} ({}): {}",
                 state.into_str(),
                 entry.sentence()
             )),
@@ -165,7 +165,7 @@ impl DaemonLog {
         match drift {
             Drift::Known(..) if drift.is_found() => {
                 say::warning(&format!("the tree has drifted: {}", drift.counted()));
-                say::hint("`treekeeper diff` shows the drift, and how to repair it");
+                say::hint("`treekeeper diff` shows the drift and how to repair it");
             }
             Drift::Known(..) if !self.quiet => say::say("The tree is in sync."),
             Drift::Unknown(UnknownDrift::Failed(why) | UnknownDrift::Removed(why)) => {
@@ -182,7 +182,7 @@ const CONTESTED_SHOWN_MAX: usize = 5;
 fn contested(paths: &[String]) {
     if !paths.is_empty() {
         say::warning(&format!(
-            "{} drifts again after every heal, so self-healing skips it until the next commit",
+            "self-healing skips {} until the next commit, because the drift recurs after every heal",
             listed(paths, CONTESTED_SHOWN_MAX)
         ));
     }

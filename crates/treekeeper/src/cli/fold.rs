@@ -50,6 +50,18 @@ pub fn fold_lines(text: &str, columns_max: usize) -> String {
     text.lines().map(fold_line).collect()
 }
 
+/// Folds paragraphs for a terminal, and leaves indented samples intact.
+pub fn fold_paragraphs(text: &str, columns_max: usize) -> String {
+    let fold_line = |line: &str| {
+        if line.starts_with(' ') {
+            format!("{line}\n")
+        } else {
+            fold(line, columns_max, 0).join("\n") + "\n"
+        }
+    };
+    text.lines().map(fold_line).collect()
+}
+
 /// A writer that wraps the sentences of a plan, and leaves its change lines intact.
 pub struct FoldedSentences<'a> {
     out: &'a mut dyn fmt::Write,
@@ -127,6 +139,15 @@ fn columns(text: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn paragraphs_are_folded_but_samples_and_commands_are_not() {
+        let text = "one two three\n\n    one two three\nrun `git add .` now\n";
+        assert_eq!(
+            fold_paragraphs(text, 9),
+            "one two\nthree\n\n    one two three\nrun\n`git add .`\nnow\n"
+        );
+    }
 
     #[test]
     fn long_lines_wrap_at_spaces_and_color_codes_have_no_width() {

@@ -211,7 +211,7 @@ impl GrantArgs {
         if ["y", "yes"].contains(&&answer.trim().to_lowercase()[..]) {
             return Ok(());
         }
-        Err(Problem::error("cancelled; nothing was stored"))
+        Err(Problem::error("canceled; nothing was stored"))
     }
 }
 

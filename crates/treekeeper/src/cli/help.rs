@@ -9,7 +9,7 @@ use super::commands::GROUPS;
 use super::global::Global;
 
 /// The last line of each command's help.
-const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url: treekeeper help options";
+const ELSEWHERE: &str = "For global options, such as --zookeeper and --url: treekeeper help options";
 
 /// The commands that the program's help describes; it only names the others.
 const MAIN_COMMANDS: &str = "init validate plan sync status diff serve demo";
@@ -154,7 +154,7 @@ fn topic(line: &[OsString]) -> Option<clap::Error> {
     let page = match (help.to_str()?, topic.to_str()?) {
         ("help", "options") => Global::augment_args(
             Command::new("treekeeper")
-                .about("Options of every command; they can come before or after the command name")
+                .about("Global options, which can come before or after the command name")
                 .override_usage("treekeeper [OPTIONS] <COMMAND>")
                 .disable_version_flag(true),
         ),

@@ -93,8 +93,8 @@ impl InitReply {
             path: secret.path.as_str().to_owned(),
             reason: match (&secret.line, &secret.member) {
                 (Some((line, text)), _) => format!("line {line}: {text}"),
-                (None, Some(member)) => format!("its member {member} contains a secret"),
-                (None, None) => "its name, place or content marks it as a secret".to_owned(),
+                (None, Some(member)) => format!("{member} in this archive contains a secret"),
+                (None, None) => "the name, location or content indicates a secret".to_owned(),
             },
             line: secret.line.as_ref().map(|(line, _)| *line),
             is_ignored: !next.is_empty(),
@@ -123,7 +123,7 @@ impl InitReply {
             configuration_parts.extend(
                 parts
                     .iter()
-                    .map(|part| addable(part.as_str(), "it is named like configuration", false)),
+                    .map(|part| addable(part.as_str(), "the name suggests configuration", false)),
             );
         }
         let has_solr = roots.iter().any(|root| root.system == System::Solr);
@@ -157,17 +157,17 @@ impl InitReply {
             return Vec::new();
         };
         let export = if first.is_ignored {
-            "Delete its line from [ownership] in treekeeper.toml, and export it"
+            "Delete the znode's line from [ownership] in treekeeper.toml, then export the znode"
         } else {
-            "Export it"
+            "Export the znode"
         };
         vec![
             format!("1. {export}, as in: {}", first.command),
-            "2. If it is a secret, replace the file by one encrypted with age or sops, name that in \
-             `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md)."
+            "2. If the data is secret, encrypt the file with age or sops and delete the plaintext. Set the \
+             mount's `from` to the encrypted file, and add an [[encrypted]] rule (docs/secure/secrets.md)."
                 .to_owned(),
-            "3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of \
-             [secrets] in the machine configuration lists its path."
+            "3. Otherwise, commit the file unchanged. To make `init` adopt the znode, list its path in \
+             `not_secret` of [secrets] in the machine configuration."
                 .to_owned(),
         ]
     }
@@ -202,11 +202,11 @@ impl InitReply {
             ("Managed:", self.roots.iter().map(root).collect()),
             ("Not managed:", self.skipped.iter().map(skipped).collect()),
             (
-                "These parts of an application's state look like configuration. To adopt one:",
+                "These parts of an application's state appear to be configuration. To adopt one:",
                 self.configuration_parts.iter().map(command).collect(),
             ),
             (
-                "To adopt a subtree that only looks like an application's state:",
+                "To adopt a subtree that was mistaken for an application's state:",
                 self.suspected
                     .iter()
                     .filter(|it| !it.has_parts)
@@ -226,16 +226,16 @@ impl InitReply {
                 self.secret_lines.iter().map(secret).collect(),
             ),
             (
-                "To manage one of these:",
+                "To manage one of these znodes:",
                 self.secret_advice().iter().map(alone).collect(),
             ),
             (
-                "To keep the ACLs that differ from their parents', add this to treekeeper.toml:",
+                "To keep ACLs that differ from the parent's ACL, add these rules to treekeeper.toml:",
                 self.acl_rules.iter().map(alone).collect(),
             ),
             (
-                "To reload Solr's collections after a sync, add this to the machine configuration, with \
-                 your URL:",
+                "To reload Solr's collections after a sync, add this section to the machine configuration, \
+                 with your URL:",
                 solr.map(|line| alone(&line.to_owned())).collect(),
             ),
             (

@@ -184,7 +184,7 @@ pub fn print_performed(
     {
         let name = signal.name();
         say::say(&format!(
-            "{name} arrived after the operation had finished; nothing is left for the next sync."
+            "{name} arrived after the operation finished; no changes remain for the next sync."
         ));
     }
     Ok(ended.exit)

@@ -98,24 +98,25 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
     match kind {
         OverrideKind::Force if command == Deployer::Rollback => "Override ALL STOP and unconverged hosts",
         OverrideKind::Force => {
-            "Override ALL STOP, unconverged hosts and an earlier failure of the commit; never the lock, \
-             the delete limit or the history check"
+            "Override ALL STOP, unconverged hosts and an earlier failure of the commit; does not override \
+             the lock, the delete limit or the history check"
         }
         OverrideKind::NoBackup => "Overwrite drift without backing it up",
         OverrideKind::Repair => "Repair drift, even if the commit is already deployed",
-        OverrideKind::AllowRewind => "Allow a commit that does not descend from the deployed one",
+        OverrideKind::AllowRewind => "Allow a commit that does not descend from the deployed commit",
         OverrideKind::Adopt => {
             "Take over a tree that was managed with another repository, --path, --overlay or lock style"
         }
         OverrideKind::PruneRoots => {
-            "Delete top-level znodes that deployed commits defined and this one does not"
+            "Delete top-level znodes that earlier deployments defined and this commit no longer defines"
         }
         OverrideKind::DropReload => {
-            "First give up the owed reloads and required commands, and clear failed ones from the status"
+            "Discard the owed reloads and required commands before the sync, and clear their failures from \
+             the status"
         }
         OverrideKind::OutsideStages => {
-            "Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt, take \
-             it out of the stage"
+            "Deploy even if the configuration does not define the cluster's stage; with --adopt, remove the \
+             cluster from the stage"
         }
         OverrideKind::RemoveConfigset => {
             "Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses \
@@ -126,13 +127,12 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
             "How a sync handles drift [default: `on_drift` in the machine configuration or repository]"
         }
         OverrideKind::AllowReindex => {
-            "Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild; \
-             repeatable"
+            "Deploy a schema that breaks the indexes of this Solr configset (reindex afterward); repeatable"
         }
         OverrideKind::TakeOver => {
             "Let the first sync of this top-level znode delete descendants that are not in git; repeatable"
         }
-        OverrideKind::Overwrite => "Let git win at this znode, after backing up its drift; repeatable",
+        OverrideKind::Overwrite => "Back up and overwrite the drift of this znode; repeatable",
         OverrideKind::LockWaitMs => "Wait up to this long for the lock, such as 30s or 5min",
     }
 }

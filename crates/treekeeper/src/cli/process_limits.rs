@@ -42,9 +42,9 @@ pub fn set() -> Result<(), Problem> {
 
     let allowed = files.current.unwrap_or_default();
     Err(Problem::error(format!(
-        "the open file limit is {allowed}, but at least {FILES_MIN} is required"
+        "the open file limit is {allowed}; the minimum is {FILES_MIN}"
     ))
-    .with_hint("raise it with `ulimit -n 1024`, or LimitNOFILE= in a systemd unit"))
+    .with_hint("raise the limit with `ulimit -n 1024`, or with LimitNOFILE= in a systemd unit"))
 }
 
 /// Refuses a clock whose time cannot be formatted.
@@ -53,7 +53,7 @@ fn check_clock(now: SystemTime) -> Result<(), Problem> {
         Ok(since) if since.as_secs() > CLOCK_MAX => Err(Problem::error(
             "the system clock is set to the end of the year 9999 or later",
         )
-        .with_hint("check it with `date`, and correct it")),
+        .with_hint("check the time with `date` and correct the clock")),
         _ => Ok(()),
     }
 }

@@ -293,7 +293,7 @@ fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Re
 /// Returns the error for an action that a 0.2.0 daemon has queued, and whose outcome it cannot report.
 pub fn too_old() -> Problem {
     Problem::unknown("the action was queued, but this daemon is too old to report its outcome")
-        .with_hint("upgrade the daemon, or pass --no-wait; `treekeeper activity` shows what it does")
+        .with_hint("upgrade the daemon, or pass --no-wait; `treekeeper activity` shows the daemon's activity")
 }
 
 fn interrupted() -> Problem {

@@ -52,7 +52,8 @@ impl FleetSelectionArgs {
                     global.cluster().is_none() && global.fleet().is_ok_and(|fleet| fleet.members().len() > 1)
                 };
                 if problem.kind == Kind::Usage && is_ambiguous() {
-                    problem.with_hint("`--stage NAME` acts on a stage, and `--all` on every cluster")
+                    problem
+                        .with_hint("use `--stage NAME` to select a stage, or `--all` to select every cluster")
                 } else {
                     problem
                 }
@@ -97,9 +98,8 @@ impl FleetSelectionArgs {
             return show(global, server, query, global.view());
         }
         if global.json {
-            return Err(
-                Problem::usage("with --json, a dry run takes one cluster").with_hint("pass --cluster NAME")
-            );
+            return Err(Problem::usage("with --json, a dry run supports only one cluster")
+                .with_hint("pass --cluster NAME"));
         }
 
         let names = self.names(global, server)?;
@@ -160,7 +160,7 @@ impl FleetSelectionArgs {
         names.sort();
         Some(names)
             .filter(|it| !it.is_empty())
-            .ok_or_else(|| Problem::usage("the daemon shows no such stage"))
+            .ok_or_else(|| Problem::usage("the daemon reports no matching stage"))
     }
 }
 

@@ -288,8 +288,8 @@ fn manual_version_change_aborts_the_remaining_batches() {
     let output = running.finish().expect(1);
     let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
-    error[TK1009]: another client changed the version or the state while the batches were being applied; 2 of N batches were applied, which is marked as incomplete
-    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
+    error[TK1009]: another client changed the cluster version or state while the batches were being applied; 2 of N batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair the tree
     ");
     assert_eq!(fixture.version(), "by-hand");
     assert_eq!(tree(&fixture), stopped);
@@ -309,7 +309,7 @@ fn concurrent_edit_between_batches_triggers_a_new_plan() {
     // One more deletion than was granted.
     let output = running.finish().expect(3);
     let landed = fixture.phase().replace("applying ", "").replace('/', " of ");
-    let reported = format!("warning: {landed} batches were applied, which is marked as incomplete");
+    let reported = format!("warning: {landed} batches were applied, and the sync is marked as incomplete");
     assert!(output.stderr.contains(&reported), "{reported}: {}", output.stderr);
     assert_eq!(fixture.version(), false);
     fixture.sync(&["--allow-delete", "56"]).expect(0);
@@ -343,10 +343,10 @@ fn continuous_conflicts_fail_the_sync_and_leave_the_marker() {
     let output = running.finish().expect(1);
     let said = talk(&output);
     assert!(said.contains(
-        "error[TK1009]: other clients kept changing the tree: 5 plans hit a conflict, the last one at /big/g011/n009; "
+        "error[TK1009]: other clients kept changing the tree: 5 plans had conflicts, most recently at /big/g011/n009; "
     ));
     assert!(
-        said.contains(" batches were applied, which is marked as incomplete"),
+        said.contains(" batches were applied, and the sync is marked as incomplete"),
         "{said}"
     );
     assert_eq!(fixture.version(), false);
@@ -429,8 +429,8 @@ fn lock_loss_between_batches_leaves_the_marker() {
     let output = running.finish().expect(1);
     let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
-    error[TK1111]: the cluster lock was lost while the plan was being applied; 2 of N batches were applied, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
+    error[TK1111]: the cluster lock was lost while the plan was being applied; 2 of N batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper lock show` shows the lock holder; run `treekeeper sync` to repair the tree
     ");
     assert_eq!(fixture.version(), false);
     assert_eq!(fixture.phase(), format!("applying 2/{steps}"));
@@ -451,8 +451,8 @@ fn session_expiry_between_batches_leaves_the_marker() {
     let output = running.finish().expect(1);
     let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
-    error[TK1102]: the session was lost while the plan was being applied; 3 of N batches were applied, which is marked as incomplete
-    hint: run `treekeeper sync` to repair it
+    error[TK1102]: the session was lost while the plan was being applied; 3 of N batches were applied, and the sync is marked as incomplete
+    hint: run `treekeeper sync` to repair the tree
     ");
     assert_eq!(fixture.phase(), format!("applying 3/{steps}"));
     fixture.sync(&[]).expect(0);

@@ -181,7 +181,7 @@ fn stop_and_abort_take_effect_during_a_running_operation() {
     replica.wait_until_idle();
     assert_eq!(
         replica.order(RESUME).unwrap_err(),
-        format!("the hosts are not stopped or paused: their version is {first}")
+        format!("the hosts are neither stopped nor paused: the cluster version is {first}")
     );
     // An aborted sync is not begun again by itself, and what a person asks for is done.
     replica.order(Action::Sync(SyncBody::default())).unwrap();
@@ -194,12 +194,12 @@ fn stop_and_abort_take_effect_during_a_running_operation() {
         .filter(|line| !line.starts_with("ALL STOP, by"))
         .collect();
     assert_snapshot!(certain.join("\n"), @r#"
-    Stop: ALL STOP: no sync runs.
+    Stop: ALL STOP: syncs are blocked.
     Resume: Resumed at COMMIT.
     Abort: Aborting the running operation.
     Interrupted; nothing was written.
     The tree is in sync.
-    Resume: the hosts are not stopped or paused: their version is COMMIT.
+    Resume: the hosts are neither stopped nor paused: the cluster version is COMMIT.
     Sync: queued for the leader.
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").

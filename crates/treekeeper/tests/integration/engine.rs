@@ -233,7 +233,7 @@ fn sync_cancelled_between_batches_is_finished_by_the_next_sync() {
         "{reported}"
     );
     assert!(
-        reported.ends_with(" batches were applied, which is marked as incomplete"),
+        reported.ends_with(" batches were applied, and the sync is marked as incomplete"),
         "{reported}"
     );
     assert_eq!(engine.fixture.version(), false);

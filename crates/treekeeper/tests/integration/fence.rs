@@ -162,8 +162,8 @@ fn sync_fails_after_five_replans_under_continuous_edits() {
     }
     let output = running.finish().expect(1);
     insta::assert_snapshot!(talk(&output), @"
-    error[TK1009]: other clients kept changing the tree: 5 plans hit a conflict, the last one at /app/changed
-    hint: find the client that writes there, then run the same command again
+    error[TK1009]: other clients kept changing the tree: 5 plans had conflicts, most recently at /app/changed
+    hint: find the client that writes to that znode, then run the same command again
     ");
     assert_eq!(fixture.proxy().counted(), 6);
     assert_eq!(

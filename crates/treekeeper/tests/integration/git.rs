@@ -103,7 +103,7 @@ fn missing_branch_error_lists_available_branches() {
     repository.git(&["branch", "-D", "live"]);
     insta::assert_snapshot!(read(options), @"
     branch live is not in the repository; available: main
-    hint: correct `--branch`; a local clone gets the branch with `git fetch origin live:live`
+    hint: correct `--branch`; in a local clone, fetch the branch with `git fetch origin live:live`
     ");
 }
 
@@ -112,14 +112,14 @@ fn empty_repository_detached_head_and_unborn_branch_have_distinct_errors() {
     let repository = Repository::new();
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
     the repository PLACE/repository is empty: it has no branches
-    hint: commit the files, and push them if this is a remote repository
+    hint: commit the files; if the repository is remote, also push the commit
     ");
     repository.commit(&[("a.zk", "/a")]);
     assert_eq!(read(options(&repository)), "a.zk=/a");
     repository.git(&["checkout", "--quiet", "--detach"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
     the remote HEAD of PLACE/repository is detached; available: main
-    hint: give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`
+    hint: run `plan` or `sync` with `--revision HEAD` to use the checked-out commit, or choose a branch with `--branch`
     ");
     repository.git(&["symbolic-ref", "HEAD", "refs/heads/none"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
@@ -175,7 +175,7 @@ fn resolve_accepts_only_branches_tags_and_commit_ids() {
     ] {
         assert_eq!(
             resolve(name),
-            format!("{name:?} is not a branch, tag or commit id")
+            format!("{name:?} is not a valid branch name, tag name or commit id")
         );
     }
     assert_eq!(

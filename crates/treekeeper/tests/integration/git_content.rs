@@ -35,7 +35,7 @@ fn configured_directory_is_read_without_its_subdirectories() {
     f is a file in commit ID, not a directory
     hint: set the directory of the tree files with --path
     ");
-    insta::assert_snapshot!(in_directory("../a"), @"the directory in the repository \"../a\" is not a relative path without `..`");
+    insta::assert_snapshot!(in_directory("../a"), @"invalid directory \"../a\" in the repository: expected a relative path without `..`");
 }
 
 #[test]
@@ -104,8 +104,8 @@ fn size_and_count_limits_are_checked_before_files_are_read() {
         )
     };
     assert_eq!(limited(5, 9, 2), "a.zk=12345 b.zk=1234");
-    insta::assert_snapshot!(limited(4, 9, 2), @r"
-    a.zk has 5 bytes; the limit is 4
+    insta::assert_snapshot!(limited(4, 9, 2), @"
+    a.zk is 5 bytes; the limit is 4
     hint: split the file, or raise file_bytes in [limits] of the machine configuration
     ");
     insta::assert_snapshot!(limited(5, 8, 2), @r"

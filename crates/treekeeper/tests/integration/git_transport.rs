@@ -94,7 +94,7 @@ fn failed_fetch_is_attempted_four_times_and_keeps_the_mirror() {
     let mut mirror = Mirror::open(options.clone()).unwrap();
     insta::assert_snapshot!(reported(&mirror.fetch().unwrap_err()), @r"
     cannot fetch ssh://example.invalid/x after 4 attempts: down; fatal: Could not read from remote repository
-    hint: check that git can reach it as this user: git ls-remote ssh://example.invalid/x
+    hint: check that git can reach the repository as this user: `git ls-remote ssh://example.invalid/x`
     ");
     assert_eq!(text_of(&log), "x\n".repeat(4));
     assert_eq!(mirror.resolve(Some(&commit)).unwrap(), revision(&commit));
@@ -140,8 +140,8 @@ fn fetch_timeout_kills_git_and_its_child_processes() {
     options.retries = 0;
     options.limits.idle_max = Some(Duration::from_millis(500));
     insta::assert_snapshot!(reported(&Mirror::open(options.clone()).unwrap().fetch().unwrap_err()), @"
-    git ls-remote was stopped: its idle time exceeded the limit of 500ms
-    hint: the remote sent nothing in that time; check that git can reach it as this user: `git ls-remote URL`
+    git ls-remote was stopped: the idle time exceeded the limit of 500ms
+    hint: the remote sent no data before the timeout; check that git can reach the remote as this user: `git ls-remote URL`
     ");
     let id = system::pid(&text_of(&pid)).unwrap();
     let killed = Instant::now();
@@ -180,7 +180,7 @@ fn oversized_repository_is_refused_and_leaves_no_mirror() {
     options.limits.file_bytes_max = Some(100 << 10);
     let mut mirror = Mirror::open(options.clone()).unwrap();
     insta::assert_snapshot!(reported(&mirror.fetch().unwrap_err()), @r"
-    git fetch was stopped: the size of a file that it wrote exceeded the limit of 102400 bytes
+    git fetch was stopped: the size of an output file exceeded the limit of 102400 bytes
     hint: if you trust the repository, raise repository_bytes in [limits] of the machine configuration
     ");
     assert!(!options.mirror.exists());
@@ -273,11 +273,11 @@ fn unsafe_urls_are_rejected_before_git_runs() {
     }
     insta::assert_snapshot!(
         GitOptions::new("http://me:secret@h/x", "m").unwrap_err(),
-        @r#"refused the git URL "http://***@h/x": http:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#
+        @r#"refused the git URL "http://***@h/x": http:// is not allowed, because anyone on the network could change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#
     );
     let mut options = options(&repository);
     options.branch = Some("--upload-pack=x".to_owned());
-    insta::assert_snapshot!(Mirror::open(options).unwrap_err(), @r#""--upload-pack=x" is not a branch, tag or commit id"#);
+    insta::assert_snapshot!(Mirror::open(options).unwrap_err(), @r#""--upload-pack=x" is not a valid branch name, tag name or commit id"#);
     assert!(!repository.place("state").exists());
 }
 

@@ -150,8 +150,8 @@ fn commands_authenticate_with_a_keytab_or_ticket_and_explain_failures() {
     };
     assert_snapshot!(refusal(&name, "keytab = 'REALM/other'"), @"error[TK1104]: ZooKeeper denies reading /a");
     assert_snapshot!(refusal(&address, keytab), @"error[TK1105]: the SASL login failed: Kerberos, as treekeeper/ops-1@LAB.TEST: Server zookeeper/127.0.0.1@LAB.TEST not found in Kerberos database; use the servers' host names in the connection string, or set `service` or `server_principal`");
-    assert_snapshot!(refusal(&name, &format!("{keytab}service = 'other'")), @"error[TK1105]: the SASL login failed: Kerberos, as treekeeper/ops-1@LAB.TEST: ZooKeeper rejected the ticket; check that the server uses Kerberos, and that its keytab has the current key of its principal");
-    assert_snapshot!(refusal(&name, &format!("{keytab}principal = 'other/localhost'")), @"error[TK1105]: the SASL login failed: Kerberos, as other/localhost: the keytab has no valid key for it; `klist -k REALM/keytab` lists the keys");
+    assert_snapshot!(refusal(&name, &format!("{keytab}service = 'other'")), @"error[TK1105]: the SASL login failed: Kerberos, as treekeeper/ops-1@LAB.TEST: ZooKeeper rejected the ticket; check that the server uses Kerberos and that its keytab contains the current key for the server principal");
+    assert_snapshot!(refusal(&name, &format!("{keytab}principal = 'other/localhost'")), @"error[TK1105]: the SASL login failed: Kerberos, as other/localhost: the keytab has no valid key for this principal; `klist -k REALM/keytab` lists the keys");
     assert_snapshot!(refusal(&name, "keytab = 'REALM/absent'"), @"error[TK1110]: cannot read REALM/absent: No such file or directory (os error 2)");
     assert_snapshot!(refusal(&name, "keytab = 'REALM/krb5.conf'"), @"error[TK1110]: REALM/krb5.conf is not a keytab");
     assert_snapshot!(refusal(&name, ""), @"error[TK1105]: the SASL login failed: Kerberos, as the user of the ticket cache: No Kerberos credentials available (default cache: FILE:REALM/cache); run `kinit`, or set `keytab`");
@@ -177,7 +177,7 @@ fn commands_authenticate_with_a_keytab_or_ticket_and_explain_failures() {
         .stderr
         .replace(&realm.file(""), "REALM/");
     assert_snapshot!(&said[said.find("error").unwrap()..], @"
-    error[TK1103]: the SASL login is not possible now: Kerberos, as the first principal in REALM/keytab: Cannot contact any KDC for realm 'LAB.TEST'
+    error[TK1103]: the SASL login is temporarily unavailable: Kerberos, as the first principal in REALM/keytab: Cannot contact any KDC for realm 'LAB.TEST'
     hint: check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry automatically
     ");
 }
@@ -204,7 +204,7 @@ fn daemon_and_agent_survive_ticket_expiry_and_a_kdc_outage() {
     zookeeper.start_again();
     daemon.line_with("Cannot contact any KDC");
     realm.start_kdc();
-    daemon.line_with("got a ticket after the KDC was unreachable");
+    daemon.line_with("obtained a ticket; the KDC is reachable again");
     let second = repository.commit(&[("a.zk", "/a\n  n = 2\n")]);
     daemon.line_with(&format!("Synced to {second:.12}"));
     agent.line_with(&second[..12]);

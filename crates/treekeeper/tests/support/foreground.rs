@@ -23,7 +23,7 @@ impl Foreground {
             .command(arguments)
             .spawn()
             .expect("treekeeper can be started");
-        let stdout = child.stdout.take().expect("its output is a pipe");
+        let stdout = child.stdout.take().expect("the output size is a pipe");
         Foreground {
             child,
             lines: lines_of(stdout),

@@ -63,7 +63,7 @@ pub fn top_of_clone() -> Result<PathBuf, Problem> {
             printable(&here.to_string_lossy())
         ))
         .with_code(Code::NO_CLONE)
-        .with_hint("clone the repository, and run the command there")
+        .with_hint("clone the repository and run the command in the clone")
     })
 }
 

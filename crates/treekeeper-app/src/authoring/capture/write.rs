@@ -98,7 +98,7 @@ fn check(base: &Path, name: &str, read: Option<&SharedBytes>) -> io::Result<()> 
         .take(1 + name.matches('/').count())
         .any(Path::is_symlink)
     {
-        return Err(io::Error::other("it is behind a symbolic link"));
+        return Err(io::Error::other("the path contains a symbolic link"));
     }
     let absent = [
         ErrorKind::NotFound,
@@ -109,6 +109,6 @@ fn check(base: &Path, name: &str, read: Option<&SharedBytes>) -> io::Result<()> 
         (Ok(now), Some(read)) if now == **read => Ok(()),
         (Err(error), None) if absent.contains(&error.kind()) => Ok(()),
         (Err(error), _) => Err(error),
-        (Ok(_), _) => Err(io::Error::other("it was modified concurrently")),
+        (Ok(_), _) => Err(io::Error::other("the file was modified by another process")),
     }
 }

@@ -105,7 +105,7 @@ impl ExistingRepository {
                 "cannot adopt {}: {rule}; nothing was written",
                 printable(path.as_str())
             );
-            return Err(Problem::refused(message).with_hint("narrow that rule first"));
+            return Err(Problem::refused(message).with_hint("narrow the ignore rule first"));
         }
         let Some(desired) = &self.desired else {
             return Ok(());
@@ -120,11 +120,11 @@ impl ExistingRepository {
                 let within = if root == &path.as_str()[1..] {
                     String::new()
                 } else {
-                    format!(" as a part of /{root}")
+                    format!(" as part of /{root}")
                 };
                 Err(
                     refused(format!("{} is already managed{within}", path.as_str())).with_hint(phrase!(
-                        "to bring its live values into the files, run `treekeeper capture {}`",
+                        "to copy the live values into the files, run `treekeeper capture {}`",
                         shell_word(path.as_str())
                     )),
                 )
@@ -141,7 +141,7 @@ impl ExistingRepository {
                     path.as_str(),
                     inner.as_str()
                 ))
-                .with_hint("add its other parts one by one with `treekeeper init --add PATH`"))
+                .with_hint("add the unmanaged subtrees individually with `treekeeper init --add PATH`"))
             }
         }
     }
@@ -151,8 +151,8 @@ impl ExistingRepository {
         let mut warnings = Vec::new();
         if self.on_drift != OnDrift::NeverOverwrite {
             warnings.push(format!(
-                "{SETTINGS_FILE} lacks `on_drift = \"never-overwrite\"`, so a sync can overwrite what an \
-                 application changes in the adopted znodes"
+                "{SETTINGS_FILE} does not set `on_drift = \"never-overwrite\"`, so a sync can overwrite an \
+                 application's changes to the adopted znodes"
             ));
         }
         for root in roots {
@@ -191,7 +191,7 @@ impl ExistingRepository {
         match paths.find(|path| !is_expected(path)) {
             None => Ok(()),
             Some(path) => Err(Problem::error(format!(
-                "an existing mount would also deploy the new files, as {}; nothing was written",
+                "an existing mount would also deploy the new files to {}; nothing was written",
                 printable(path.as_str())
             ))
             .with_code(Code::MOUNTED_TWICE)

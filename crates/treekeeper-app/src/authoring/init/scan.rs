@@ -145,7 +145,7 @@ fn nothing_to_adopt(path: &ZnodePath, skipped: &[Skipped]) -> Problem {
     match &first.kind {
         SkipKind::State => Problem::refused(message).with_code(Code::RUN_TIME_ROOT),
         SkipKind::Suspected(parts) => Problem::refused(message).with_hint(phrase!(
-            "if it is configuration, name it: `treekeeper init --add {}`",
+            "if the subtree holds configuration, add it explicitly: `treekeeper init --add {}`",
             shell_word(parts.first().map_or(first.path.as_str(), ZnodePath::as_str))
         )),
         SkipKind::Other => Problem::error(message),
@@ -222,7 +222,7 @@ async fn decrypted(
         Problem::error(
             "cannot read /treekeeper/state, which lists the znodes with decrypted data; nothing was written",
         )
-        .with_hint("run init with the credentials and the release that sync this cluster")
+        .with_hint("run init with the same credentials and treekeeper release that sync this cluster")
     })?;
     let mut all = vec![(ZnodePath::root(), own)];
     let chroot = session.chroot();

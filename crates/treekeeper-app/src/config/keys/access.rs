@@ -45,7 +45,7 @@ pub struct HardeningKeys {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
-    expecting = "expected \"SCHEME:ID\", { file = \"...\" }, { env = \"NAME\" }, or a list of those"
+    expecting = "expected \"SCHEME:ID\", { file = \"...\" }, { env = \"NAME\" }, or a list of such values"
 )]
 pub enum PrincipalKey {
     One(IdentityKey),

@@ -26,8 +26,8 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
         let name = printable(&format!("{} for {}", hook.run[0], hook.globs().join(" "))).into_owned();
         if receipt.follows_interruption {
             receipt.warnings.push(format!(
-                "the optional after_sync command {name} has not run for the znodes that the \
-                 interrupted sync wrote; run it yourself if they need it"
+                "the optional after_sync command {name} did not run for the znodes that the interrupted sync \
+                 wrote; run the command manually if needed"
             ));
         }
 
@@ -139,7 +139,7 @@ async fn run(
                 format!("{error}: {last_line}")
             }
             ProgramError::Failed { .. } => {
-                format!("{error} and gave no reason on standard error; its standard output is dropped")
+                format!("{error} and printed no reason to standard error (standard output is discarded)")
             }
             _ => error.to_string(),
         };

@@ -255,17 +255,17 @@ impl Shell for Driver<'_> {
     }
 
     fn read_indexes(&mut self, query: IndexQuery) -> Pending<'_, Indexes> {
-        let step = Step::new("asking Solr which fields its indexes hold");
+        let step = Step::new("querying Solr for the fields in its indexes");
         self.perform(step, async move |driver| Ok(driver.solr()?.indexes(query).await))
     }
 
     fn read_baseline(&mut self, probes: Vec<Probe>) -> Pending<'_, Baseline> {
-        let step = Step::new("asking Solr which cores have already failed");
+        let step = Step::new("querying Solr for cores that have already failed");
         self.perform(step, async move |driver| driver.solr()?.baseline(probes).await)
     }
 
     fn survey(&mut self, scope: Scope) -> Pending<'_, Survey> {
-        let step = Step::new("asking the server for our identity, and reading the znodes in the ACL scope");
+        let step = Step::new("reading this client's identity and the znodes in the ACL scope");
         self.perform(step, async move |driver| {
             Ok(zk::survey(&driver.connection.session, scope).await?)
         })
@@ -291,7 +291,7 @@ impl Shell for Driver<'_> {
     }
 
     fn read_store(&mut self, paths: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>> {
-        let step = Step::new("listing the backups, and reading the ACLs of the znodes to back up");
+        let step = Step::new("listing the backups and reading the ACLs of the znodes to back up");
         self.perform(step, async move |driver| {
             Ok(zk::read_store(&driver.connection.session, &paths).await?)
         })
@@ -349,8 +349,8 @@ impl Shell for Driver<'_> {
     }
 
     fn reopen(&mut self) -> Pending<'_, ClusterReading> {
-        let text =
-            "the session was lost: opening a new one, and waiting until the old one can no longer write";
+        let text = "the session was lost: opening a new session and waiting until the old session can no \
+                    longer write";
         let step = Step::new(text).on_cancel(OnCancel::Finish);
         self.perform(step, async move |driver| driver.connection.reopen().await)
     }
@@ -399,8 +399,8 @@ fn describe_commitment(commitment: &Commitment) -> String {
     match commitment.transactions().len() {
         1 => format!("sending {changes} in one atomic transaction"),
         several => format!(
-            "sending {changes} in {several} consecutive transactions, because they do not fit \
-             into one"
+            "sending {changes} in {several} consecutive transactions, because the plan exceeds the size \
+             limit of one transaction"
         ),
     }
 }

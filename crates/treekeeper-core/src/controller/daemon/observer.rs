@@ -34,7 +34,7 @@ const BUSY_AFTER: Duration = Duration::from_secs(5);
 const COMPARED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The reason that the status gives while the daemon's session is disconnected.
-pub(super) const DISCONNECTED: &str = "the connection to ZooKeeper is lost";
+pub(super) const DISCONNECTED: &str = "the connection to ZooKeeper was lost";
 
 /// Runs observers, on another thread if available: the daemon's thread may be busy comparing a large tree.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]

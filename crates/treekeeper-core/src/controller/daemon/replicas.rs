@@ -129,7 +129,7 @@ impl<P: Process> Daemon<P> {
                 Request::Poll => self.fetch_soon(),
                 Request::Expired(id, request) => {
                     let expired =
-                        Problem::error("the action expired: no leader picked it up within ten minutes");
+                        Problem::error("the action expired: no leader started it within ten minutes");
                     self.conclude(session, &queued(id, request), &(&expired).into())
                         .await;
                 }

@@ -126,7 +126,7 @@ impl<P: Process> Daemon<P> {
     async fn pause_for_restore(&self, session: &SessionOf<P>) -> Result<(), Problem> {
         let now = self.time();
         let reason = match &self.last_state.commit {
-            Some(commit) => format!("{REWOUND}; the cluster had {commit:.12} before"),
+            Some(commit) => format!("{REWOUND}; the cluster was previously at {commit:.12}"),
             None => REWOUND.to_owned(),
         };
         let pause = |hold| Pause {
@@ -176,7 +176,7 @@ impl<P: Process> Daemon<P> {
                 .and_then(|note| note.reason.as_deref())
                 .unwrap_or("no reason given");
             commands.push(Command::Stop {
-                reason: Some(format!("{reason} (written again after a restore of ZooKeeper)")),
+                reason: Some(format!("{reason} (reapplied after a restore of ZooKeeper)")),
             });
         }
 
@@ -192,7 +192,7 @@ impl<P: Process> Daemon<P> {
             if !matches!(ending, Ending::Repinned | Ending::Stopped { .. }) {
                 let why = Conclusion::of_intervention(&ending, &[]).result;
                 return Err(Problem::error(format!(
-                    "cannot write a hold that the restore has lost: {why}"
+                    "cannot reapply a hold that was lost in the restore: {why}"
                 )));
             }
         }

@@ -78,7 +78,7 @@ impl<P: Process> StageTask<P> {
                 if let Some(why) = &failure
                     && failure != last_failure
                 {
-                    runtime.warn(&format!("cannot store the failures of the stage: {why}"));
+                    runtime.warn(&format!("cannot store the stage's failures: {why}"));
                 }
                 is_done = failure.is_none();
                 last_failure = failure;

@@ -113,7 +113,7 @@ impl<S: Service> Steps<'_, S> {
                 || runtime.until_cancelled(self.cancel, waited).await.is_none()
             {
                 return Ok(FollowUpEnd::Owed(format!(
-                    "{owed}; another process has claimed it"
+                    "{owed}; another process has claimed this work"
                 )));
             }
         }
@@ -170,7 +170,7 @@ impl<S: Service> Steps<'_, S> {
             }
         }
         Ok(FollowUpEnd::Owed(
-            "a reload is owed: other operations kept writing while it ran".to_owned(),
+            "a reload is owed: other operations kept writing during the reload".to_owned(),
         ))
     }
 

@@ -20,7 +20,7 @@ pub async fn update(
         let pauses = change(&kept);
         if pauses.operator_pause_count() > PAUSES_MAX.max(kept.operator_pause_count()) {
             return Err(Problem::refused(format!(
-                "the limit of {PAUSES_MAX} pauses is reached"
+                "the limit of {PAUSES_MAX} pauses has been reached"
             )));
         }
         Ok((kept, Some(pauses.to_bytes())))

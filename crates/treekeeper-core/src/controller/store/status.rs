@@ -93,11 +93,9 @@ pub async fn observe_with<C: ClusterClient>(
 pub async fn deployed(session: &impl ClusterClient) -> Result<Compared, Problem> {
     let cluster = session.read_cluster(Depth::Versions).await?;
     Compared::of(&cluster).map_err(|reason| {
-        Problem::absent(format!(
-            "there is no commit to compare the live tree with: {reason}"
-        ))
-        .with_code(Code::NOTHING_TO_COMPARE)
-        .with_remedy(Inspect::Plan)
+        Problem::absent(format!("cannot compare the live tree with a commit: {reason}"))
+            .with_code(Code::NOTHING_TO_COMPARE)
+            .with_remedy(Inspect::Plan)
     })
 }
 

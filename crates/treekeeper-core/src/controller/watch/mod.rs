@@ -112,9 +112,9 @@ impl<'a, S: Service> Watch<'a, S> {
         }
         if let Err(problem) = self.respond_to(connection, receipt).await {
             let why = problem.message();
-            receipt.warnings.push(format!(
-                "cannot complete the verdict; the next sync does that: {why}"
-            ));
+            receipt
+                .warnings
+                .push(format!("cannot complete the verdict until the next sync: {why}"));
         }
     }
 
@@ -230,7 +230,8 @@ impl<'a, S: Service> Watch<'a, S> {
             return Ok(Vec::new());
         };
         let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
-        let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
+        let deployed =
+            deployed.ok_or_else(|| Problem::error("the cluster version does not match the commit"))?;
 
         // Reading a few znodes is cheaper than planning their subtree.
         if self

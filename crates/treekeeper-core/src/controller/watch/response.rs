@@ -55,7 +55,7 @@ impl<S: Service> Watch<'_, S> {
             && failed.refusal().is_some()
             && let Some(number) = Box::pin(self.restore_first_sync(connection, failed)).await
         {
-            let why = format!("it is the first commit, so backup {number} was restored instead");
+            let why = format!("this is the first deployed commit, so backup {number} was restored instead");
             return self.stop(connection, failed, Some(&why)).await;
         }
 
@@ -162,8 +162,7 @@ impl<S: Service> Watch<'_, S> {
             receipt = attempt(Vec::new(), overwritten.clone()).await;
         }
         if is_refused(&receipt) && !overwritten.is_empty() {
-            warnings
-                .push("a gate has refused to put back the znodes in the failed commit's backup".to_owned());
+            warnings.push("a gate blocked restoring the znodes from the failed commit's backup".to_owned());
             receipt = attempt(Vec::new(), Vec::new()).await;
         }
         receipt.warnings.extend(warnings);
@@ -241,7 +240,7 @@ impl<S: Service> Watch<'_, S> {
         // The reason of an earlier stop stays, and a rollback that nobody configured never ends in a stop.
         if !failed.only_rolls_back() && !self.record(session, |_, _| {}).await?.is_stopped {
             let why = no_rollback
-                .map(|why| format!("; it was not rolled back: {why}"))
+                .map(|why| format!("; the commit was not rolled back: {why}"))
                 .unwrap_or_default();
             let request = ActionRequest {
                 action: Action::Stop,

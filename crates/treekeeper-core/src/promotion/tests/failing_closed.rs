@@ -63,10 +63,10 @@ fn commit_with_a_failed_tree_is_held_until_promoted_manually() {
     assert_eq!(facts.missing_trees(&facts.members[1]), [commit('3')]);
     assert_eq!(aims(&facts, 0), "");
     give_tree(&mut facts, 1, ('3', '2'));
-    assert_snapshot!(held_back(&facts, 1, "prod-2"), @"it has the same tree as 222222222222, which failed in prod-1");
+    assert_snapshot!(held_back(&facts, 1, "prod-2"), @"the commit has the same tree as 222222222222, which failed in prod-1");
     assert_eq!(
         facts.failure_warning(&commit('2')).unwrap(),
-        "222222222222 has failed in prod-1"
+        "222222222222 failed in prod-1"
     );
     grant(&mut facts, Grant::Promote, '3').unwrap();
     assert_eq!(aims(&facts, 0), "prod-1: 3; prod-2: 3");
@@ -82,7 +82,7 @@ fn stop_during_the_health_period_holds_the_commit_and_its_tree() {
     for second in [0, 9_000] {
         assert_eq!(
             aims(&facts, second),
-            "dev-2: 2, but dev-1 was stopped before it passed there"
+            "dev-2: 2, but dev-1 was stopped before the commit passed there"
         );
     }
     facts.members[0].health.trouble = None;
@@ -95,7 +95,7 @@ fn timeout_grants_no_further_turn_to_a_commit_without_a_verdict() {
     prod(&mut facts).max_parallel = Some(1);
     for unreachable in [None, Some(Unavailable::Unreachable("down".to_owned()))] {
         facts.members[1].unavailable = unreachable;
-        assert!(aims(&facts, 9_000).ends_with("other clusters are first"));
+        assert!(aims(&facts, 9_000).ends_with("other clusters are ahead in the queue"));
     }
 }
 
@@ -115,7 +115,10 @@ fn invalid_files_in_one_cluster_let_the_next_commit_start_immediately() {
     own(&mut facts, 1).note_files("dev-2", &commit('2'), Some("a.zk:1: bad"), at(0));
     assert_eq!(aims(&facts, 0), "dev-1: 3; dev-2: 3");
     facts.branch = Arc::new(Branch::new(vec![commit('2'), commit('1')]));
-    assert_eq!(aims(&facts, 0), "dev-2: 2, but it failed in dev-2: a.zk:1: bad");
+    assert_eq!(
+        aims(&facts, 0),
+        "dev-2: 2, but the commit failed in dev-2: a.zk:1: bad"
+    );
     own(&mut facts, 1).note_files("dev-2", &commit('2'), None, at(0));
     assert_eq!(aims(&facts, 0), "dev-2: 2");
 }
@@ -127,7 +130,7 @@ fn intermittent_health_check_failures_fail_the_commit() {
     check(&mut ledger, Ok(()), [10]);
     assert_eq!(ledger.verdicts[1].state, VerdictState::Watching);
     check(&mut ledger, Err("it is down"), [20]);
-    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 failed: 2 checks have failed, and in the last it is down");
+    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 failed: 2 checks failed (last failure: it is down)");
 }
 
 #[test]
@@ -139,7 +142,7 @@ fn drift_in_a_written_znode_pauses_the_soak_and_makes_the_verdict_overdue() {
         ledger.due(&HostsState::Converged, &RULES, at(90_000)),
         WatchStep::CheckIn(RULES.every)
     );
-    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 has not passed: another client has changed /app since the sync; the stage's timeout has ended without a verdict");
+    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 has not passed: another client changed /app after the sync; the stage's timeout expired without a verdict");
     ledger.note_differences(Ok(&[]));
     check(&mut ledger, Ok(()), (90_010..=90_070).step_by(10));
     assert_eq!(ledger.verdicts[1].sentence(), "222222222222 has passed");
@@ -184,7 +187,7 @@ fn unreachable_cluster_keeps_its_turn_until_its_health_period_ends() {
     let mut facts = after_a_claim('2', "1+ 2+");
     // Without the ledger of prod-1, the stage keeps commit 1 until its timeout.
     assert_eq!(aims(&facts, 0), "prod-1: 1");
-    assert_snapshot!(aims(&facts, 900), @"prod-1: 2; prod-2: 2, but the stage deploys to 1 at a time, and other clusters are first");
+    assert_snapshot!(aims(&facts, 900), @"prod-1: 2; prod-2: 2, but the stage limits parallel deployments to 1, and other clusters are ahead in the queue");
     facts.members[1].unavailable = None;
     *own(&mut facts, 1) = ledger("1+ 2+");
     assert_eq!(aims(&facts, 0), "prod-2: 2");

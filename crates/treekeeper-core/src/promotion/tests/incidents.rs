@@ -84,7 +84,7 @@ fn unreadable_stops_hold_other_clusters_despite_promotion_or_interruption() {
     let mut facts = fleet('3', &["1+ 2+"], &["1+", "1+"]);
     prod(&mut facts).max_parallel = Some(1);
     facts.members[2].note_stops(&RecordFault::denied(PAUSES_PATH).into());
-    let held = "but prod-2 may store a stop for this cluster, and its pauses are unreadable \
+    let held = "but cannot determine whether prod-2 stores a stop for this cluster: the pauses there are unreadable \
                 (no permission to read /treekeeper/pauses)";
     let expected = |next| format!("dev-1: 3, {held}; prod-1: {next}, {held}; prod-2: {next}");
     assert_eq!(aims(&facts, 0), expected(2));

@@ -148,7 +148,7 @@ impl ExportedRules {
         }
 
         if !self.principals.is_empty() {
-            out.push_str("\n# Add these to the machine configuration:\n# [acl.principals]\n");
+            out.push_str("\n# Add these principals to the machine configuration:\n# [acl.principals]\n");
         }
         for (name, label) in &self.principals {
             // A digest identity includes a password hash, which belongs in a file and is not printed.

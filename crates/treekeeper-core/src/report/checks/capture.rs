@@ -59,7 +59,7 @@ pub struct EditedFile {
 /// Returns the warning about a written file that contains secrets.
 pub fn secret_warning(file: &str) -> String {
     format!(
-        "{} contains something that looks like a secret; check it before you commit it",
+        "{} may contain a secret; check the file before you commit it",
         printable(file)
     )
 }
@@ -161,7 +161,7 @@ impl CaptureReport {
         let ignored = self.files.iter().filter(|it| it.ignored);
         let ignored = ignored.map(|edited| {
             format!(
-                "git ignores {}: add it with `git add --force`",
+                "git ignores {}: add the file with `git add --force`",
                 printable(&edited.file)
             )
         });
@@ -177,11 +177,12 @@ impl CaptureReport {
         let owned = [
             (
                 &self.create_only,
-                "these create_only znodes differ from their files; to capture one, give its path",
+                "these create_only znodes differ from their files but are captured only if you specify their \
+                 paths",
             ),
             (
                 &self.ignored,
-                "these znodes of the files are ignored, and were not compared",
+                "these znodes are defined in the files but ignored, so they were not compared",
             ),
         ];
         let owned = owned.into_iter().filter(|(paths, _)| !paths.is_empty());

@@ -116,11 +116,11 @@ impl CollectionRow {
         let declared = self.declared_configset.as_ref()?;
         let fault = match self.state {
             CollectionState::Ok | CollectionState::Undeclared | CollectionState::Missing => return None,
-            CollectionState::Alias => "is the name of an alias, and is not created".to_owned(),
+            CollectionState::Alias => "is the name of an alias, so the collection is not created".to_owned(),
             CollectionState::HalfCreated => {
-                "is half created: check in Solr's log whether its creation has ended".to_owned()
+                "is partially created: check Solr's log to see whether the creation has finished".to_owned()
             }
-            CollectionState::Down => "has a shard without an active replica that takes updates".to_owned(),
+            CollectionState::Down => "has a shard with no active replica that accepts updates".to_owned(),
             CollectionState::OtherConfigset => format!(
                 "uses the configset {}, but is declared with {declared}",
                 printable(&self.configset)
@@ -134,7 +134,7 @@ impl CollectionsReport {
     /// Returns the table; safe to print.
     pub fn text(&self) -> String {
         if self.collections.is_empty() {
-            return "There are no collections, and no deployed commit declares one.\n".to_owned();
+            return "No collections exist, and no deployed commit declares any.\n".to_owned();
         }
         let mut rows =
             vec![["COLLECTION", "STATE", "CONFIGSET", "SHARDS", "ACTIVE", "ALIASES"].map(str::to_owned)];

@@ -39,14 +39,15 @@ impl fmt::Display for Enforcement {
             Enforcement::Enforced => formatter.write_str("ACLs are enforced"),
             Enforcement::NotEnforced(path) => write!(
                 formatter,
-                "ACLs are not enforced, as with `skipACL=yes`: an anonymous client can list {}, which \
-                 its ACL denies",
+                "ACLs are not enforced, as with `skipACL=yes`: an anonymous client can list {}, although the \
+                 znode's ACL denies access",
                 printable(path.as_str())
             ),
-            Enforcement::NothingToTry => formatter
-                .write_str("the enforcement of ACLs was not checked, because anyone may read these znodes"),
+            Enforcement::NothingToTry => {
+                formatter.write_str("ACL enforcement was not checked, because anyone may read these znodes")
+            }
             Enforcement::NotChecked(why) => {
-                write!(formatter, "the enforcement of ACLs was not checked: {why}")
+                write!(formatter, "ACL enforcement was not checked: {why}")
             }
         }
     }

@@ -184,7 +184,10 @@ fn section(title: &str, lines: &[String]) -> String {
             .map(|line| format!("  {}\n", printable(line))),
     );
     if lines.len() > SHOWN_MAX {
-        text += &format!("  and {} more; --json lists all\n", lines.len() - SHOWN_MAX);
+        text += &format!(
+            "  and {} more; --json shows the full list\n",
+            lines.len() - SHOWN_MAX
+        );
     }
     text + "\n"
 }

@@ -202,7 +202,7 @@ impl HardeningReport {
             }
             Some(changed) if !self.is_hardened() => {
                 format!(
-                    "Not hardened: {} changed, {differing} left.",
+                    "Not hardened: {} changed, {differing} remaining.",
                     counted(changed, "znode")
                 )
             }
@@ -235,7 +235,7 @@ fn name(area: HardeningArea, hosts: &ZnodePath) -> String {
 pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) -> Vec<String> {
     let Some(root) = root else {
         return vec![
-            "the ACL of / cannot be read, so it is unknown who can delete top-level znodes".to_owned(),
+            "cannot determine who can delete top-level znodes, because the ACL of / is unreadable".to_owned(),
         ];
     };
 
@@ -248,14 +248,14 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
         .collect();
 
     let open = (root.anonymous_permissions() & (DELETE | ADMIN) != 0).then(|| {
-        "the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, \
-         and create it again with another ACL; keep `d` and `a` there for the syncers and the applications \
-         that need them"
+        "the ACL of / lets anyone delete a childless top-level znode, such as a lock or /hosts, and recreate \
+         it with another ACL; grant `d` and `a` on / only to the syncers and to applications that need these \
+         permissions"
             .to_owned()
     });
     let closed = (!lacking.is_empty()).then(|| {
         format!(
-            "the ACL of / does not give `cdr` to {}, which syncs need for top-level znodes",
+            "the ACL of / does not grant `cdr` to {}; syncs need these permissions for top-level znodes",
             listed(&lacking, NAMED_MAX)
         )
     });
@@ -264,8 +264,8 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
     let squatted = can_create.then(|| {
         let absent = printable(&absent.join(" and ")).into_owned();
         format!(
-            "the ACL of / lets anyone create {absent}, and so hold up deploys; give `c` there only to the \
-             applications that need it"
+            "the ACL of / lets anyone create {absent}, which can block deploys; grant `c` on / only to \
+             applications that need this permission"
         )
     });
     open.into_iter().chain(squatted).chain(closed).collect()

@@ -13,13 +13,16 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
     let saved = match backup.number {
         Some(number) if has_acls => {
             phrase!(
-                "Saved {} in backup {}; `treekeeper restore {}` undoes the changes to them.",
+                "Saved {} in backup {}; `treekeeper restore {}` undoes the changes to the saved znodes.",
                 znodes,
                 number,
                 number
             )
         }
-        None if has_acls => phrase!("note: {} would be backed up first, for the old ACLs", znodes),
+        None if has_acls => phrase!(
+            "note: {} would be backed up first, to preserve the old ACLs",
+            znodes
+        ),
         Some(number) => {
             phrase!(
                 "Saved {} in backup {}; `treekeeper restore {}` restores the \
@@ -34,7 +37,7 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
             znodes
         ),
     };
-    let evicted = evictions(&backup.evicted).map(|evicted| format!(" It {evicted}."));
+    let evicted = evictions(&backup.evicted).map(|evicted| format!(" The operation {evicted}."));
     Some(Line::Note(saved.words(&evicted.unwrap_or_default())))
 }
 

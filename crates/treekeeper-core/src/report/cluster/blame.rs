@@ -247,12 +247,12 @@ impl BlameReport {
             BlameReport::Defined(report) => report.text(reader),
             BlameReport::UndefinedZnode(report) => report.text(reader),
             BlameReport::UndefinedProperty(report) if report.why == UndefinedWord::Application => format!(
-                "[ownership.json] leaves {} of {} to an application, so no sync changes it.\n",
+                "[ownership.json] assigns {} of {} to an application, so no sync changes this property.\n",
                 printable(&report.key),
                 printable(&report.path)
             ),
             BlameReport::UndefinedProperty(report) => format!(
-                "No file in {:.12} sets {} of {}. It was set outside git, and {}.\n",
+                "No file in {:.12} sets {} of {}. The property was set outside git; {}.\n",
                 report.commit,
                 printable(&report.key),
                 printable(&report.path),
@@ -269,26 +269,27 @@ impl UndefinedZnode {
     fn text(&self, reader: &Invocation) -> String {
         let explanation = match self.why {
             UndefinedWord::Ephemeral => format!(
-                "it is an ephemeral znode of session 0x{:x}, and disappears with that session",
+                "the znode is ephemeral and will be deleted when session 0x{:x} ends",
                 self.session.unwrap_or(0)
             ),
-            UndefinedWord::Reserved => "it is reserved for treekeeper, hosts or locks".to_owned(),
+            UndefinedWord::Reserved => "the znode is reserved for treekeeper, hosts or locks".to_owned(),
             UndefinedWord::Orphan => reader
                 .complete(&phrase!(
-                    "an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it"
+                    "an earlier commit defined the znode; `treekeeper plan --prune-roots` shows how to \
+                     delete it"
                 ))
                 .to_string(),
             UndefinedWord::Extra => reader
                 .complete(&phrase!(
-                    "it was created outside git: `treekeeper plan` shows whether the next sync \
-                 deletes it"
+                    "the znode was created outside git; `treekeeper plan` shows whether the next sync \
+                     deletes it"
                 ))
                 .to_string(),
             UndefinedWord::Application => {
                 let rule = self.owner.as_ref().map_or("", |owner| &owner.text);
-                format!("it belongs to an application, and {rule}")
+                format!("the znode belongs to an application, and {rule}")
             }
-            UndefinedWord::Unmanaged => "it is not managed, so treekeeper never writes it".to_owned(),
+            UndefinedWord::Unmanaged => "the znode is not managed, so treekeeper never writes it".to_owned(),
         };
         format!(
             "No file in {:.12} defines {}: {explanation}.\n",
@@ -338,8 +339,8 @@ impl DefinedReport {
             LiveWord::NotCompared => "live    encrypted, not compared\n",
             // A difference from a commit that is not deployed is not drift.
             LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    differs\n",
-            LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift, and how to repair it\n",
-            LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair it\n",
+            LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift and how to repair it\n",
+            LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair the znode\n",
         });
         out.push_str(&reader.complete(&live));
 

@@ -215,7 +215,7 @@ impl HistoryReport {
             ));
         }
         text + &reader.complete(&phrase!(
-            "To roll back, name a commit by its id: `treekeeper rollback COMMIT`\n"
+            "To roll back, specify a commit id: `treekeeper rollback COMMIT`\n"
         ))
     }
 }
@@ -308,7 +308,7 @@ impl KnownDeployment {
                     .iter()
                     .map(|why| format!("Failed reloads are not listed: {why}.")),
             )
-            .chain(self.losses().map(|loss| format!("It {loss}.")))
+            .chain(self.losses().map(|loss| format!("The operation {loss}.")))
             .chain(self.backup_lines(reader))
             .map(|line| line + "\n")
             .collect()
@@ -320,7 +320,7 @@ impl KnownDeployment {
         let reason = printable(self.not_saved_reason.as_deref().unwrap_or_default());
         let not_saved = self
             .not_saved
-            .map(|count| format!("made no backup of {}: {reason}", counted(count, "znode")));
+            .map(|count| format!("did not back up {}: {reason}", counted(count, "znode")));
         not_saved
             .into_iter()
             .chain(super::backup::evictions(&self.evicted))
@@ -343,10 +343,10 @@ impl KnownDeployment {
         let znodes = counted(self.saved, "znode");
         let head = match (self.saved, self.backup.is_empty()) {
             (0, _) => return Vec::new(),
-            (_, true) => format!("Its backup of {znodes} is no longer stored."),
+            (_, true) => format!("The backup of {znodes} is no longer stored."),
             (_, false) => reader
                 .complete(&phrase!(
-                    "It backed up {}, which `treekeeper restore {}` restores:",
+                    "The backup contains {} (restore with `treekeeper restore {}`):",
                     znodes,
                     number
                 ))
@@ -458,14 +458,14 @@ mod tests {
             zxid: treekeeper_model::Zxid(0),
             number: 7,
             created_ms: 0,
-            entry: Err("its schema is 9, but this release reads 1".to_owned()),
+            entry: Err("unsupported schema version 9 (this release supports 1)".to_owned()),
         };
         let report = HistoryReport::of(&[strange], None);
         insta::assert_snapshot!(report.text(&Commits::new(), &Invocation::default()).unwrap(), @"
-        (#7 cannot be read: its schema is 9, but this release reads 1)
-        To roll back, name a commit by its id: `treekeeper rollback COMMIT`
+        (#7 cannot be read: unsupported schema version 9 (this release supports 1))
+        To roll back, specify a commit id: `treekeeper rollback COMMIT`
         ");
-        insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
+        insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"unsupported schema version 9 (this release supports 1)"}]}"#);
         assert_eq!(
             HistoryReport::of(&[], None).text(&Commits::new(), &Invocation::default()),
             None

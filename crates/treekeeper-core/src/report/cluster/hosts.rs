@@ -142,7 +142,7 @@ impl HostsReport {
         let missing = self.hosts.iter().filter(is_missing).count();
         let mut sentence = match (there, &self.version) {
             (0, _) => "No host is online".to_owned(),
-            (_, None) => format!("{} with no version to deploy", counted(there, "host")),
+            (_, None) => format!("{} with no cluster version to deploy", counted(there, "host")),
             (_, Some(version)) if matches!(&version[..], "None" | "False") => {
                 let waiting = counted(there - count(HostState::Unknown), "host");
                 format!("Deploys are on hold: {waiting} waiting")
@@ -150,7 +150,7 @@ impl HostsReport {
             _ => format!(
                 "{} of {} converged",
                 count(HostState::Converged),
-                counted(there, "host")
+                counted(there + missing, "host")
             ),
         };
         if missing > 0 {
@@ -251,7 +251,7 @@ pub fn skipped_canaries(cluster: &ClusterReading) -> Vec<String> {
 /// Returns the end of a sentence that names skipped canaries.
 pub fn skipped_text(canaries: &[String]) -> Option<String> {
     let names = listed(canaries, NAMED_MAX);
-    (!canaries.is_empty()).then(|| format!("skipped the canary {names}, which was offline at the sync"))
+    (!canaries.is_empty()).then(|| format!("skipped the canary {names}, which was offline during the sync"))
 }
 
 /// Returns the hosts in the roster that are offline.
@@ -326,7 +326,7 @@ impl RolloutReport {
             let failed = listed(&self.failed, NAMED_MAX);
             return format!(
                 "failed on the canary {failed}{}",
-                others("; ", " will not deploy it")
+                others("; ", " will not deploy this cluster version")
             );
         }
         if !self.pending.is_empty() {
@@ -337,7 +337,7 @@ impl RolloutReport {
         let from = from.map_or_else(String::new, |at| format!(" from {at}"));
         format!(
             "the canaries have converged{}",
-            others("; ", &format!(" can deploy it{from}"))
+            others("; ", &format!(" can deploy this cluster version{from}"))
         )
     }
 }

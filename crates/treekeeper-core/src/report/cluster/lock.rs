@@ -184,7 +184,7 @@ impl LockReport {
             text.push_str(&sentence(*queue, in_queue.len()));
             if !is_ours {
                 text.push_str(&format!(
-                    " This configuration takes the {} lock and does not wait for this one.",
+                    " This lock is ignored, because this configuration uses the {} lock.",
                     self.lock
                 ));
             }
@@ -267,27 +267,28 @@ impl BreakReport {
         let by_treekeeper = CandidateOwner::of(&self.removed.data).map(|syncer| (syncer.by, syncer.pid));
         match (by_treekeeper, self.role) {
             (Some((by, pid)), Role::Holds) => format!(
-                "it was held by treekeeper on {} (process {pid}): if that process is still \
-                 running, its next transaction fails and it writes nothing more; the next sync \
-                 finishes any incomplete work",
+                "the lock was held by treekeeper on {} (process {pid}), which stops at its next transaction \
+                 if it is still running; the next sync finishes any incomplete work",
                 printable(&by)
             ),
             (Some((by, pid)), Role::Waits) => format!(
-                "treekeeper on {} (process {pid}) was waiting for the lock, and now gives up",
+                "treekeeper on {} (process {pid}) was waiting for the lock and will stop waiting",
                 printable(&by)
             ),
             // Lock clients create ephemeral candidates, so a persistent one was created by hand.
             (None, Role::Holds) if !self.removed.ephemeral && !self.removed.unread => {
-                "it was created manually; other tools that rely on it do not recheck the lock, \
-                 so make sure that none is running"
+                "the candidate was created manually; make sure that no tool that relies on it is running, \
+                 because such tools do not recheck the lock"
                     .to_owned()
             }
             (None, Role::Holds) => {
-                "it was held by another tool, which does not recheck its lock and may still \
-                 write; make sure that it has exited"
+                "the lock was held by another tool, which does not recheck its lock and may still write; \
+                 make sure that the tool has exited"
                     .to_owned()
             }
-            (None, Role::Waits) => "it was waiting for the lock, and its client may retry".to_owned(),
+            (None, Role::Waits) => {
+                "the candidate was waiting for the lock, and its client may retry".to_owned()
+            }
         }
     }
 }

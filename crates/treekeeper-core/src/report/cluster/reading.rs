@@ -100,7 +100,7 @@ impl ReadingWithDrift {
         lines.extend(listed.map(|path| format!("denied    no permission to read {path}")));
         let more = denied.len().saturating_sub(ROWS_MAX);
         if more > 0 {
-            lines.push(format!("denied    and {more} more; `--json` lists them"));
+            lines.push(format!("denied    and {more} more; `--json` shows the full list"));
         }
         lines
     }
@@ -138,7 +138,7 @@ impl ReadingWithDrift {
             .count();
         let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
         let summary = format!(
-            "hosts     {all} total: {} failed, {} behind, {} missing{}; `hosts` lists them",
+            "hosts     {all} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
             failed.len(),
             behind.len() - unread,
             self.missing.len(),
@@ -179,13 +179,13 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
         Ok(ClusterVersion::Stop | ClusterVersion::Paused)
     );
     if named != state.commit && is_clean && !is_held {
-        lines.push("          the version has since been changed manually".to_owned());
+        lines.push("          the cluster version was later changed manually".to_owned());
     }
     if let Some(note) = &state.stop
         && cluster.stop_note().is_none()
     {
         lines.push(format!(
-            "note      an earlier stop, {}; a version has been set since",
+            "note      an earlier stop, {}; the cluster version was set afterward",
             note.reported()
         ));
     }

@@ -29,7 +29,7 @@ impl SnapshotReport {
 
     /// Returns `a snapshot of 2026-01-02T03:04:05Z, 5 minutes old`.
     pub fn reported(&self) -> String {
-        format!("a snapshot of {}, {}", self.taken, age(self.age_seconds))
+        format!("a snapshot from {}, {}", self.taken, age(self.age_seconds))
     }
 }
 
@@ -40,7 +40,7 @@ fn age(seconds: Option<i64>) -> String {
     const DAY: i64 = 24 * HOUR;
     match seconds {
         None => "of unknown age".to_owned(),
-        Some(seconds) if seconds < -MINUTE => "dated in the future, so a clock is wrong".to_owned(),
+        Some(seconds) if seconds < -MINUTE => "dated in the future, which indicates clock skew".to_owned(),
         Some(seconds) if seconds < 2 * MINUTE => "just taken".to_owned(),
         Some(seconds) if seconds < 2 * HOUR => format!("{} minutes old", seconds / MINUTE),
         Some(seconds) if seconds < 2 * DAY => format!("{} hours old", seconds / HOUR),
@@ -58,7 +58,7 @@ mod tests {
         assert_eq!(
             reported,
             [
-                "dated in the future, so a clock is wrong",
+                "dated in the future, which indicates clock skew",
                 "just taken",
                 "just taken",
                 "2 minutes old",

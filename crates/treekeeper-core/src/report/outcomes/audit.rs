@@ -149,8 +149,8 @@ impl AuditEntry {
 
     /// Marks an action that left the queue without a recorded outcome.
     pub fn lost(self) -> AuditEntry {
-        let text = "the action has no recorded outcome: its process was killed, runs 0.2.0, or cannot \
-                    write the audit log";
+        let text = "the action has no recorded outcome: the process that ran it was killed, is treekeeper \
+                    0.2.0, or could not write the audit log";
         let lines = vec![
             Line::Problem {
                 word: Word::Error,
@@ -239,7 +239,7 @@ impl AuditEntry {
 
 impl AuditReport {
     /// The hint for an id that the log does not have.
-    pub const HINT: &str = "`treekeeper audit` lists the last 1,000";
+    pub const HINT: &str = "`treekeeper audit` lists the last 1,000 actions";
 
     /// Returns the sentence about entries that cannot be read, if there are any.
     pub fn fault(&self) -> Option<String> {

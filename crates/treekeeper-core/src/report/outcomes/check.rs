@@ -62,20 +62,20 @@ pub fn accepted(found: &CheckOutcome) -> String {
         return "Nothing to check on the server: a sync would write nothing.".to_owned();
     }
     let summary = format!(
-        "The server would accept it: {}, {}",
+        "The server would accept the plan: {}, {}",
         counted(found.transactions, "transaction"),
         counted(found.operations, "operation")
     );
     match found.unasked {
         0 => format!("{summary}."),
         1 => format!(
-            "{summary}; for 1 more, which depends on an earlier transaction, only the ACLs were \
-             checked."
+            "{summary}; only the ACLs were checked for 1 more change, which depends on an earlier \
+             transaction."
         ),
         more => {
             format!(
-                "{summary}; for {more} more, which depend on earlier transactions, only the ACLs \
-                 were checked."
+                "{summary}; only the ACLs were checked for {more} more changes, which depend on earlier \
+                 transactions."
             )
         }
     }

@@ -239,7 +239,10 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
         lines.extend(details.iter().map(|line| Line::Text(format!("  {line}"))));
     }
     if !receipt.later_blockers.is_empty() {
-        lines.extend(listing("It would also be blocked by:", &receipt.later_blockers));
+        lines.extend(listing(
+            "The operation would also be blocked by:",
+            &receipt.later_blockers,
+        ));
     }
     lines.extend(to_allow(receipt.acceptable_allowances()));
     lines.extend(steps(receipt, command).iter().map(Line::of_step));
@@ -278,7 +281,7 @@ fn stale(found: &Stale, command: Command) -> Vec<Line> {
             .filter(|more| *more > 0)
         {
             lines.push(Line::Text(format!(
-                "  - and {more} more; `--json` lists them all"
+                "  - and {more} more; `--json` shows the full list"
             )));
         }
     }

@@ -8,7 +8,7 @@ use crate::outcome::exit::follow_up_failure;
 use crate::report::line::{Line, Word};
 
 const OWED_HINT: &str =
-    "the daemon or the next `treekeeper sync` tries again; with `--drop-reload` it gives up";
+    "the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
 pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
@@ -16,7 +16,7 @@ pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
     let how = if is_edit {
         ""
     } else {
-        "; set `url` in [solr] to let treekeeper do that"
+        "; set `url` in [solr] to enable automatic reloads"
     };
     let manual = receipt
         .reloads
@@ -81,8 +81,8 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         }
         FollowUpEnd::Owed(_) => Some(Line::hint(OWED_HINT)),
         FollowUpEnd::Refused(_) if receipt.is_rollback => Some(Line::hint(
-            "the application has not loaded the earlier files: the daemon retries, and so does a repeated \
-             rollback to the same commit id",
+            "the application has not loaded the rolled-back files; wait for the daemon to retry, or repeat \
+             the rollback with the same commit id",
         )),
         _ => None,
     });

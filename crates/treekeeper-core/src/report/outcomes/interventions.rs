@@ -96,8 +96,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         } => {
             let done = match (already, has_hosts) {
                 (true, _) => "The cluster is already stopped.",
-                (false, true) => "ALL STOP: no host deploys and no sync runs.",
-                (false, false) => "ALL STOP: no sync runs.",
+                (false, true) => "ALL STOP: host deploys and syncs are blocked.",
+                (false, false) => "ALL STOP: syncs are blocked.",
             };
             stopped(done, *is_reason_kept, state_fault.as_ref(), unkept.as_ref())
         }
@@ -110,8 +110,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         } => {
             let warning = |commit: &Revision| {
                 Line::Warning(format!(
-                    "the live tree is still at {commit:.12}, the last deployed commit; the next \
-                     sync updates it"
+                    "the live tree is still at {commit:.12}, the last deployed commit; the next sync updates \
+                     the tree"
                 ))
             };
             let warning = tree_at.as_ref().map(warning);
@@ -130,8 +130,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
                 wanted.short()
             )),
             Line::Hint(phrase!(
-                "`treekeeper sync --revision {}` deploys it; to let hosts run it with the current tree, \
-                 use `treekeeper resume {} --force`",
+                "`treekeeper sync --revision {}` deploys that commit; to let hosts deploy it with the \
+                 current tree, use `treekeeper resume {} --force`",
                 wanted,
                 wanted
             )),
@@ -144,7 +144,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             rejected,
             is_paused,
         } => vec![
-            Line::Text(format!("Unpinned: it was pinned {}.", pin.reported())),
+            Line::Text(format!("Unpinned: the cluster was pinned {}.", pin.reported())),
             Line::Note(
                 hold_after_unpin(cluster, *is_paused)
                     .unwrap_or_else(|| after_unpin(cluster, rejected.as_ref())),
@@ -163,7 +163,7 @@ fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
     };
     [
         Line::Warning(format!(
-            "this redeploys {:.12}, which failed {place}",
+            "this command redeploys {:.12}, which failed {place}",
             failed.commit
         )),
         Line::hint("if the commit is the cause, `treekeeper status` shows how to roll it back"),
@@ -193,16 +193,15 @@ fn stopped(
 fn resumed(version: &ClusterVersion, is_incomplete: bool, has_hosts: bool) -> String {
     match version {
         ClusterVersion::Paused if is_incomplete && !has_hosts => {
-            "Resumed, but the tree is incomplete until the next sync finishes it.".to_owned()
+            "Resumed, but the tree is incomplete until the next sync finishes.".to_owned()
         }
         ClusterVersion::Paused if is_incomplete => {
-            "Resumed, but paused: the tree is incomplete, so hosts wait until the \
-             next sync finishes it."
+            "Resumed, but host deploys are paused: the tree is incomplete until the next sync finishes."
                 .to_owned()
         }
-        ClusterVersion::Paused => "Resumed: the cluster was paused before the stop, and is \
-             paused again."
-            .to_owned(),
+        ClusterVersion::Paused => {
+            "Resumed: the cluster is paused again, as it was before the stop.".to_owned()
+        }
         version if has_hosts => format!("Resumed: hosts should run {version}."),
         version => format!("Resumed at {version}."),
     }
@@ -223,20 +222,20 @@ fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase 
     if let Some(commit) = rejected {
         let commit = short_version(commit.as_str());
         return phrase!(
-            "Syncs deploy new commits again, but not {}, which was rolled back; `treekeeper retry {}` \
-             admits it.",
+            "Syncs deploy new commits again, except {}, which was rolled back; `treekeeper retry {}` allows \
+             that commit again.",
             commit,
             commit
         );
     }
     match cluster.state.state() {
         Some(state) if cluster.state.is_applying() => format!(
-            "The rollback to {:.12} is incomplete: the next sync continues from there to the \
+            "The rollback to {:.12} is incomplete: the next sync continues from the current tree to the \
              newest commit.",
             state.applying_commit()
         )
         .into(),
-        _ => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".into(),
+        _ => "Syncs follow the branch again; `treekeeper plan` previews the next sync.".into(),
     }
 }
 
@@ -263,7 +262,7 @@ fn steps(cluster: &ClusterReading) -> Vec<Line> {
             state.applying_commit()
         );
         lines.push(Line::Note(phrase!(
-            "{} were applied: `treekeeper status` shows how to finish it.",
+            "{} were applied: `treekeeper status` shows how to finish the sync.",
             applied
         )));
     }
@@ -283,14 +282,17 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
         Ok(expected) => expected,
     };
     if let Some(why) = cluster.host_fault_summary() {
-        return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
+        return vec![format!(
+            "Cannot determine which hosts must still deploy the cluster version: {why}."
+        )];
     }
 
     let holding = cluster.hosts.iter().filter(|host| host.is_holding()).count();
     if holding > 0 {
         let hosts = counted(holding, "host");
         return vec![format!(
-            "{hosts} held back after a restore of ZooKeeper; `status` shows whether they follow."
+            "{hosts} held back after a restore of ZooKeeper; `status` shows whether the hosts will deploy \
+             the cluster version."
         )];
     }
 
@@ -299,15 +301,17 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
     let count = counted(cluster.hosts.len(), "host");
     match (cluster.hosts.len(), behind.len()) {
         (0, _) => Vec::new(),
-        (1, 0) => vec!["The host is already running it.".to_owned()],
-        (2, 0) => vec!["Both hosts are already running it.".to_owned()],
-        (_, 0) => vec![format!("All {count} are already running it.")],
+        (1, 0) => vec!["The host is already at the cluster version.".to_owned()],
+        (2, 0) => vec!["Both hosts are already at the cluster version.".to_owned()],
+        (_, 0) => vec![format!("All {count} are already at the cluster version.")],
         (_, lagging) => {
-            let head =
-                format!("{lagging} of {count} must still deploy it before another commit can be synced:");
+            let head = format!(
+                "{lagging} of {count} must still deploy the cluster version before another commit can be \
+                 synced:"
+            );
             let shown = behind.iter().take(HOSTS_LISTED_MAX).map(|host| behind_line(host));
             let rest = lagging.saturating_sub(HOSTS_LISTED_MAX);
-            let rest = (rest > 0).then(|| format!("  and {rest} more: `status` lists them all"));
+            let rest = (rest > 0).then(|| format!("  and {rest} more: `status` shows the full list"));
             [head].into_iter().chain(shown).chain(rest).collect()
         }
     }

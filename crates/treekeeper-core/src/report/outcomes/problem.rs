@@ -24,15 +24,15 @@ impl Problem {
     /// Returns the refusal of a forced action that is older than the stop that it would override.
     pub fn stopped_later() -> Problem {
         Problem::stopped(
-            "ALL STOP was raised after this action was requested, so its force option does not override \
-             the stop",
+            "ALL STOP was raised after this action was requested, so the force option does not override the \
+             stop",
         )
         .with_hint("check `treekeeper status`, then repeat the action")
     }
 
     /// Returns the usage error of a repair that is asked to keep drift.
     pub fn repair_must_overwrite() -> Problem {
-        Problem::usage("--repair overwrites drift, so --on-drift can only be `overwrite`")
+        Problem::usage("--repair overwrites drift, so --on-drift must be `overwrite`")
     }
 
     /// Returns the problem as JSON output.
@@ -98,26 +98,32 @@ impl From<&RecordFault> for Problem {
 
         let hint = match fault.path().as_str() {
             LEDGER_PATH => {
-                format!("delete {LEDGER_PATH}; the cluster then forgets its verdicts and approvals")
+                format!("delete {LEDGER_PATH}; the cluster then loses its verdicts and approvals")
             }
             PAUSES_PATH => format!(
-                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that \
-                 ends every pause, so first commit any hotfix"
+                "commit any hotfix, then delete {PAUSES_PATH}; the cluster loses all pauses and the stops \
+                 that it stores for unreachable clusters"
             ),
-            HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
-            REWIND_PATH => format!("delete {REWIND_PATH}; a daemon may then pause syncs as after a restore"),
+            HEALS_PATH => {
+                format!("delete {HEALS_PATH}; self-healing then loses its record of contested znodes")
+            }
+            REWIND_PATH => {
+                format!("delete {REWIND_PATH}; a daemon may then pause syncs, as it does after a restore")
+            }
             ROLLOUT_PATH => format!(
-                "delete {ROLLOUT_PATH}; hosts then deploy the current version without waiting for canaries"
+                "delete {ROLLOUT_PATH}; hosts then deploy the cluster version without waiting for canaries"
             ),
             SKIPPED_PATH => {
-                format!("delete {SKIPPED_PATH}, and reload the collections once all replicas are active")
+                format!("delete {SKIPPED_PATH}, then reload the collections once all replicas are active")
             }
-            FAILURES_PATH => format!("delete {FAILURES_PATH}; the cluster then forgets its failed reloads"),
+            FAILURES_PATH => {
+                format!("delete {FAILURES_PATH}; the cluster then loses its record of failed reloads")
+            }
             path if path.starts_with(OWED_PREFIX) => {
-                "use the release that wrote it, or sync with `--drop-reload`".to_owned()
+                "use the treekeeper release that wrote the znode, or sync with `--drop-reload`".to_owned()
             }
             // Any other record is taken to be the znode of a host.
-            _ => "restart the agent of that host, or delete the znode".to_owned(),
+            _ => "restart the host's agent, or delete the znode".to_owned(),
         };
         Problem::error(fault.to_string())
             .with_code(Code::SERVER_REFUSED)

@@ -40,7 +40,12 @@ pub fn changes(receipt: &Receipt, shown_max: usize) -> Vec<Line> {
     let acls = acls.map(|change| Line::Text(format!("~ {} (ACL)", escaped(change.path.as_str()))));
     let shown = plan.for_reading().map(line).chain(acls).take(shown_max);
     let more = (plan.changes.len() + plan.acls.changes.len()).saturating_sub(shown_max);
-    let more = (more > 0).then(|| Line::Text(format!("and {}: -v lists all", counted(more, "more znode"))));
+    let more = (more > 0).then(|| {
+        Line::Text(format!(
+            "and {}: -v shows the full list",
+            counted(more, "more znode")
+        ))
+    });
     shown.chain(more).collect()
 }
 
@@ -78,7 +83,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     if receipt.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
         lines.push(Line::Warning(
-            "the version had been changed manually since the last sync".to_owned(),
+            "the cluster version was changed manually after the last sync".to_owned(),
         ));
     }
     lines.extend(
@@ -172,7 +177,7 @@ pub fn restricted(receipt: &Receipt) -> Vec<String> {
     if !rest.is_empty() {
         let znodes = rest.iter().map(|acl| acl.znodes).sum();
         notes.push(format!(
-            "note: {} get other restricted ACLs",
+            "note: other restricted ACLs apply to {}",
             counted(znodes, "more new znode")
         ));
     }
@@ -213,7 +218,7 @@ fn not_compared(receipt: &Receipt) -> Option<Phrase> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
         phrase!(
-            "Already at {}{}. The live tree was not compared; `treekeeper diff` does that.",
+            "Already at {}{}. The live tree was not compared; `treekeeper diff` checks for drift.",
             short_version(revision.as_str()),
             branch(receipt)
         )
@@ -225,7 +230,8 @@ pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
     let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref())?;
     receipt.needs_repair.then(|| {
         Line::Text(format!(
-            "note: the cluster is already at {at:.12}, so these changes are drift, which a plain sync leaves"
+            "note: the cluster is already at {at:.12}, so these changes are drift, which a plain sync does \
+             not revert"
         ))
     })
 }
@@ -236,8 +242,8 @@ pub fn same_tree(receipt: &Receipt) -> Option<String> {
     let revision = receipt.revision.as_ref()?;
     receipt.outcome.is_success().then(|| {
         format!(
-            "{revision:.12} has the same tree as the deployed commit {deployed:.12}, so the \
-             version is unchanged (bump = \"tree\")."
+            "{revision:.12} has the same tree as the deployed commit {deployed:.12}, so the cluster version \
+             is unchanged (bump = \"tree\")."
         )
     })
 }

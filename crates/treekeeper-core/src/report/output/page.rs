@@ -6,10 +6,7 @@ use treekeeper_model::code::Code;
 
 use crate::explain::{Entry, ExitMeaning, Sample};
 
-/// The width of paragraphs, readable on any terminal.
-const WIDTH: usize = 80;
-
-/// An entry of the catalogue.
+/// An entry of the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct EntryReport {
     pub code: Code,
@@ -32,7 +29,7 @@ pub struct SampleReport {
     pub text: String,
 }
 
-/// The complete catalogue.
+/// The complete catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Catalogue {
     pub entries: Vec<EntryReport>,
@@ -104,10 +101,12 @@ pub fn exit(exit: ExitMeaning) -> String {
     text
 }
 
-/// Formats an entry as text.
+/// Formats an entry as text. Each paragraph is one line, and the lines of samples are indented.
 pub fn page(entry: &Entry) -> String {
-    let mut out = format!("{} {}: {}\n\n", entry.code, entry.name, entry.title);
-    out.push_str(&wrapped(&entry.text));
+    let mut out = format!(
+        "{} {}: {}\n\n{}\n",
+        entry.code, entry.name, entry.title, entry.text
+    );
     for sample in &entry.samples {
         let comma = if sample.label.is_empty() { "" } else { ", " };
         out.push_str(&format!("\n{}{comma}{}:\n\n", sample.kind.word(), sample.label));
@@ -115,27 +114,6 @@ pub fn page(entry: &Entry) -> String {
             out.push_str(&format!("    {line}\n"));
         }
     }
-    out.push('\n');
-    out.push_str(&wrapped(&format!("Fix: {}", entry.fix)));
-    out
-}
-
-/// Wraps a paragraph.
-fn wrapped(text: &str) -> String {
-    let mut out = String::new();
-    let mut width = 0;
-    for word in text.split(' ') {
-        let length = word.chars().count();
-        if width > 0 && width + 1 + length > WIDTH {
-            out.push('\n');
-            width = 0;
-        } else if width > 0 {
-            out.push(' ');
-            width += 1;
-        }
-        out.push_str(word);
-        width += length;
-    }
-    out.push('\n');
+    out.push_str(&format!("\nFix: {}\n", entry.fix));
     out
 }

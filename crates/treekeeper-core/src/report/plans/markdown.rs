@@ -152,7 +152,7 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation, out: &mut 
             let failure = Failure::new(refusal.message())
                 .with_code(Refusal::CODE)
                 .with_remedy(refusal.remedy());
-            failed("It cannot be applied.", &failure, reader, out);
+            failed("The plan cannot be applied.", &failure, reader, out);
         }
     }
 }
@@ -222,7 +222,7 @@ fn warnings(receipt: &Receipt, out: &mut String) {
         out.push_str(&format!("\n{}\n", span(&note)));
     }
     if receipt.altered_by_hand {
-        out.push_str("\nWarning: the version has been changed manually since the last sync.\n");
+        out.push_str("\nWarning: the cluster version was changed manually after the last sync.\n");
     }
 }
 
@@ -409,7 +409,7 @@ impl BoundedText {
         out.push_str(&format!("{ticks}\n"));
         if self.left_out > 0 {
             out.push_str(&format!(
-                "\n{} omitted; {whole} shows everything.\n",
+                "\n{} omitted; {whole} shows the full output.\n",
                 counted(self.left_out, "line")
             ));
         }
@@ -460,7 +460,7 @@ mod tests {
         fence.end("diff", "`treekeeper plan`", &mut out);
         assert!(out.len() < FENCE_BYTES_MAX + 200, "{}", out.len());
         let reported = format!(
-            "{} lines omitted; `treekeeper plan` shows everything.\n",
+            "{} lines omitted; `treekeeper plan` shows the full output.\n",
             10_000 - kept
         );
         assert!(out.ends_with(&reported), "{}", &out[out.len() - 100..]);

@@ -100,7 +100,7 @@ impl MaskedPlan {
                     lines.extend(summary::needs_repair(receipt));
                 }
                 if receipt.altered_by_hand {
-                    let altered = "the version has been changed manually since the last sync";
+                    let altered = "the cluster version was changed manually after the last sync";
                     lines.push(Line::Warning(altered.to_owned()));
                 }
             }

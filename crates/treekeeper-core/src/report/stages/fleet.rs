@@ -153,7 +153,7 @@ impl FleetReport {
         let of_stage = |stage: &StageReport| match (stage.name.as_ref()?, &stage.unapproved) {
             (name, _) if stage.stuck => Some(format!("stage {name} is stuck")),
             (name, commit) => Some(format!(
-                "{:.12} is waiting for an approval for {name}",
+                "{:.12} is waiting for approval in stage {name}",
                 commit.as_ref()?
             )),
         };
@@ -310,7 +310,7 @@ pub(super) fn in_fleet(
 pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
     let commit = short_version(commit.as_str());
     phrase!(
-        "{} is waiting for an approval for stage {}: `treekeeper approve {} {}`",
+        "{} is waiting for approval in stage {}: `treekeeper approve {} {}`",
         commit,
         stage,
         stage,
@@ -428,9 +428,9 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
         &decision.unapproved,
         rejected,
     ) {
-        (Some(open), Some(commit), _) => format!("Waiting for an approval of {commit:.12}, and for {open}"),
+        (Some(open), Some(commit), _) => format!("Waiting for approval of {commit:.12}, and for {open}"),
         (Some(open), ..) => format!("Waiting for {open}"),
-        (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
+        (_, Some(commit), _) => format!("Waiting for approval of {commit:.12}"),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
         (_, _, Some(rejection)) if clusters.iter().any(needs_retry) => {
             format!("Waiting for a retry: {tip:.12} {rejection}")

@@ -112,12 +112,13 @@ impl FleetActionReport {
                     "no cluster stores the stop for {names}: repeat the command"
                 ))),
                 count if is(ActionKind::Stop) => Some(Line::Text(format!(
-                    "The stop is stored in {}: a daemon applies it to {names} before any sync, if it can \
-                     then reach a cluster that stores it.",
+                    "The stop is stored in {}. A daemon applies the stop to {names} before any sync, \
+                     provided that a cluster that stores the stop is reachable.",
                     counted(count, "other cluster")
                 ))),
-                _ if is(ActionKind::Rollback) => may_have_run
-                    .then(|| Line::hint("to repeat it, name the commit: a number would go back further")),
+                _ if is(ActionKind::Rollback) => may_have_run.then(|| {
+                    Line::hint("to repeat the rollback, specify the commit: a number would roll back further")
+                }),
                 _ => Some(Line::hint("repeat the command when the cause is resolved")),
             });
         }
@@ -130,9 +131,9 @@ impl FleetActionReport {
         if is(ActionKind::Stop) && is_done {
             lines.push(Line::Hint(for_all("resume").words(" lifts the stop")));
         } else if is(ActionKind::Rollback) && is_done {
-            lines.push(Line::Hint(
-                for_all("unpin").words(" lets the clusters deploy again, once the branch has a fix"),
-            ));
+            lines.push(Line::Hint(for_all("unpin").words(
+                " lets the clusters deploy again, once the branch contains a fix",
+            )));
         }
         lines
     }
@@ -157,7 +158,7 @@ impl FleetActionReport {
             // Commands in the text get the option that selects the first of these clusters.
             let text = Invocation::of_cluster(names[0]).complete(&line.phrase());
             let others = if names.len() > 1 && text != line.phrase() {
-                ", and likewise for the others"
+                ", and likewise for the other clusters"
             } else {
                 ""
             };

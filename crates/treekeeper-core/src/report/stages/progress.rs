@@ -120,7 +120,7 @@ impl CommitProgress {
         let approvals = approvals.map(|stage| {
             reader
                 .complete(&phrase!(
-                    "`treekeeper approve {} {}` approves it.",
+                    "`treekeeper approve {} {}` approves the commit.",
                     stage.name,
                     short_version(self.commit.as_str())
                 ))
@@ -233,7 +233,7 @@ impl StageProgress {
                 } else {
                     CommitState::Rejected
                 };
-                (state, format!("it {rejection}{reason}"))
+                (state, format!("the commit {rejection}{reason}"))
             }
             None => summary(facts, &clusters, commit),
         };
@@ -273,7 +273,7 @@ fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (C
     {
         0 => String::new(),
         count => format!(
-            "; it has passed in {count} of {}",
+            "; the commit has passed in {count} of {}",
             counted(clusters.len(), "cluster")
         ),
     };
@@ -296,7 +296,7 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
         (_, Some(cause), _) => of_unavailable(cause),
         (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
-        _ if member.health.is_deploying => (CommitState::Deploying, "its sync is running".to_owned()),
+        _ if member.health.is_deploying => (CommitState::Deploying, "the sync is running".to_owned()),
         _ => of_lag(member.health.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
     }
 }
@@ -329,7 +329,7 @@ fn without_verdict(
     let superseded = |by: &Revision| {
         (
             CommitState::Superseded,
-            format!("the newer commit {by:.12} has taken its place"),
+            format!("the commit was superseded by {by:.12}"),
         )
     };
 
@@ -363,7 +363,7 @@ fn without_verdict(
         (Some(Wait::NotPassed { stage }), _) if is_skipped => {
             return (
                 CommitState::Superseded,
-                format!("a newer commit has taken its place in {stage}"),
+                format!("the commit was superseded by a newer commit in {stage}"),
             );
         }
         (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.to_string()),
@@ -384,6 +384,6 @@ fn without_verdict(
         (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
         (Some(cause), ..) => of_unavailable(cause),
         (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
-        _ => (CommitState::Deploying, "its sync is due".to_owned()),
+        _ => (CommitState::Deploying, "the sync is due".to_owned()),
     }
 }

@@ -10,7 +10,8 @@ use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind};
 
 /// The two ways out of a daemon that is down.
-pub const DAEMON_DOWN_HINT: &str = "start it, or if it is gone for good, run `treekeeper serve --retire`";
+pub const DAEMON_DOWN_HINT: &str =
+    "start the daemon, or run `treekeeper serve --retire` if the daemon was removed permanently";
 
 /// The conditions under which a cluster is not known to work again after a rollback.
 const UNCONFIRMED: [Kind; 8] = [
@@ -88,9 +89,10 @@ impl ClusterStatus {
             Is::HostsPaused => ("Host deploys are paused", None),
             Is::SyncsPaused(_) => ("Automatic syncs are paused", None),
             Is::Blocked(_) => ("The next commit is blocked", blocker),
-            Is::Stalled(_) if self.has(Kind::GitDown) => {
-                ("Syncs are blocked, because git cannot be fetched", None)
-            }
+            Is::Stalled(_) if self.has(Kind::GitDown) => (
+                "Syncs are blocked, because the repository cannot be fetched",
+                None,
+            ),
             Is::OffPin(_) | Is::StopDue | Is::OtherFiles(_) | Is::Stalled(_) => {
                 ("Syncs are blocked", message)
             }
@@ -101,19 +103,20 @@ impl ClusterStatus {
             Is::HeldBack(held) => ("The next commit is waiting", Some(held.reason.clone())),
             Is::Behind(_) | Is::Released(_) => ("The next commit is waiting for a sync", blocker),
             Is::Undeployed | Is::NeverSynced => ("No commit is deployed", blocker),
-            Is::VersionChanged => ("The version has been changed manually", None),
-            Is::GitDown(_) | Is::Observing | Is::Incomparable(_) if self.has(Kind::GitDown) => {
-                ("Git cannot be fetched, so newer commits may be missing", None)
-            }
+            Is::VersionChanged => ("The cluster version was changed manually", None),
+            Is::GitDown(_) | Is::Observing | Is::Incomparable(_) if self.has(Kind::GitDown) => (
+                "The repository cannot be fetched, so newer commits may be missing",
+                None,
+            ),
             Is::HostsAbsent(_) => ("Hosts are offline", None),
             Is::HostsHolding { .. } => ("Hosts are holding their version", message),
             Is::HostsConverging | Is::BlockedByHosts(_) => ("Hosts have not converged", None),
             Is::Reloading(_) => ("A reload is running", message),
             Is::Watching(_) => ("The deployed commit is being watched", None),
             Is::Observing => ("The tree is being compared", None),
-            Is::Ungated(_) => ("The deployed commit has skipped the stages", None),
+            Is::Ungated(_) => ("The deployed commit bypassed the stages", None),
             Is::SearchFails { .. } => (
-                "Searches fail, and the commit has no verdict",
+                "Searches are failing, and the commit has no verdict",
                 self.find(Kind::ReloadDelayed).map(Condition::message),
             ),
             Is::Incomparable(_) | Is::NoRepository => ("The drift is unknown", message),
@@ -146,7 +149,7 @@ impl ClusterStatus {
             && !UNCONFIRMED.iter().any(|kind| self.has(*kind));
         let result = match (&failed.still_unhealthy, is_confirmed) {
             (Some(_), _) => "but the cluster is still unhealthy",
-            (None, true) => "and the service is back",
+            (None, true) => "and the service has recovered",
             (None, false) => "but the recovery is not confirmed yet",
         };
         Some(format!("Rolled back, {result}."))
@@ -165,7 +168,7 @@ impl ClusterStatus {
         }
         if !verdict.left.is_empty() {
             cause += &format!(
-                "; the rollback has left {}",
+                "; the rollback did not remove {}",
                 treekeeper_model::listed(&verdict.left, NAMED_MAX)
             );
         }
@@ -179,7 +182,7 @@ impl ClusterStatus {
         let paths = treekeeper_model::listed(paths, NAMED_MAX);
         (!paths.is_empty()).then(|| {
             format!(
-                "the rollback has overwritten changes from outside git at {}",
+                "the rollback overwrote changes made outside git at {}",
                 printable(&paths)
             )
         })
@@ -202,7 +205,7 @@ impl ClusterStatus {
         if lines.len() > 1 {
             lines.insert(
                 0,
-                "these commits were deployed together, and any of them can be the cause:".to_owned(),
+                "these commits were deployed together, and any of them may be the cause:".to_owned(),
             );
         }
         lines
@@ -267,7 +270,7 @@ impl ClusterStatus {
             ),
             Condition::HostsPaused => match self.reading()?.cluster().pause_note() {
                 Some(note) => signed("paused", "host deploys ", &note.by, &note.at, &note.reason),
-                None => unsigned("paused", "host deploys (by whom and why is not recorded)"),
+                None => unsigned("paused", "host deploys (author and reason not recorded)"),
             },
             Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => {
                 // The notice of the restore gives that reason once for both pauses.

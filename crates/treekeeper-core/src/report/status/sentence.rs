@@ -8,17 +8,20 @@ use crate::status::reading::ReadingWithDrift;
 use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
-pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\".";
+pub const HEAL_WITHHELD: &str =
+    "Self-healing only reports the drift, because on_drift is \"never-overwrite\".";
 
 /// The origin of a stop that has no note.
-pub(super) const UNSIGNED_STOP: &str = "by a host or by hand";
+pub(super) const UNSIGNED_STOP: &str = "by a host or a manual edit";
 
 impl ClusterStatus {
     /// Returns the sentence about the leading condition, or else about the state in ZooKeeper.
     pub fn sentence(&self) -> String {
         let known = &self.known;
         if let Some(why) = &known.outage {
-            let last = self.observed_at().map(|at| format!(" It was last read at {at}."));
+            let last = self
+                .observed_at()
+                .map(|at| format!(" The last successful read was at {at}."));
             return format!("The cluster cannot be read: {why}.{}", last.unwrap_or_default());
         }
         let Some(reading) = self.reading() else {
@@ -41,7 +44,7 @@ impl ClusterStatus {
         match (leading, self.blockers().first()) {
             (Some(Condition::UnreadRecord(why)), _) => format!("The health is unknown: {why}."),
             (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => {
-                format!("The tree is written, but {owed}.")
+                format!("The tree was written, but {owed}.")
             }
             (Some(Condition::Observing), _) if known.newest.is_some() => {
                 format!("{own} The tree is being compared with the deployed commit.")
@@ -75,13 +78,13 @@ impl ClusterStatus {
             });
         };
         let fate = match failed.cause {
-            Cause::Stage(_) => "has failed elsewhere or was rejected",
-            Cause::Verdict(_) | Cause::Hosts(_) => "has failed",
+            Cause::Stage(_) => "failed elsewhere or was rejected",
+            Cause::Verdict(_) | Cause::Hosts(_) => "failed",
         };
         if self.has(Kind::Stopped) {
-            format!("ALL STOP: the deployed commit {fate}, and is still live.")
+            format!("ALL STOP: the deployed commit {fate} and is still live.")
         } else {
-            format!("The deployed commit {fate}, and is still live.")
+            format!("The deployed commit {fate} and is still live.")
         }
     }
 

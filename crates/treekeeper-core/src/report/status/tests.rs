@@ -111,7 +111,7 @@ fn state_and_sentence_summarize_the_cluster_status() {
     (known.poll, known.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
-    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand.");
+    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or a manual edit.");
 }
 
 #[test]

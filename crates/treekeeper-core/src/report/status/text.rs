@@ -239,7 +239,7 @@ impl ClusterStatus {
     fn branch_lead(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
         let Some(fetched) = self.known.git_at() else {
             let is_compared = matches!(self.drift(), Drift::Known(..));
-            return is_compared.then(|| "not fetched yet; --fetch looks for newer commits".to_owned());
+            return is_compared.then(|| "not fetched yet; --fetch checks for newer commits".to_owned());
         };
 
         // Name the newest commit that the stage holds back, or else the commit that is to be deployed.

@@ -36,17 +36,17 @@ pub struct HookSecrets(Vec<Vec<u8>>);
 pub(in crate::server) enum Refusal {
     #[error("no secret is configured; set `secret` in [webhook]")]
     NoSecret,
-    #[error("it has no signature; configure the secret from [webhook] in the forge")]
+    #[error("the request has no signature; configure the secret from [webhook] in the forge")]
     Unsigned,
-    #[error("its signature does not match the secret of [webhook]")]
+    #[error("the signature does not match the secret in [webhook]")]
     WrongSecret,
-    #[error("its timestamp is more than five minutes off; check the clocks")]
+    #[error("the timestamp differs from the server's time by more than five minutes; check the clocks")]
     Old,
-    #[error("it is larger than 25 MB")]
+    #[error("the request body exceeds the limit of 25 MB")]
     TooLarge,
-    #[error("its body did not arrive in time")]
+    #[error("timed out reading the request body")]
     Incomplete,
-    #[error("its Host header is not listed in `hosts` of [serve]")]
+    #[error("the Host header is not listed in `hosts` in [serve]")]
     OtherHost,
 }
 

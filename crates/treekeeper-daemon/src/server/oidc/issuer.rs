@@ -110,7 +110,7 @@ impl Issuer {
         }
 
         let failure = attempt.as_ref().and_then(|(_, failure)| failure.clone());
-        usable().ok_or_else(|| failure.unwrap_or_else(|| invalid("it is signed with an unknown key")))
+        usable().ok_or_else(|| failure.unwrap_or_else(|| invalid("the token is signed with an unknown key")))
     }
 
     /// Returns the claims of a token after checking its algorithm, signature, issuer, audience and lifetime.
@@ -149,7 +149,7 @@ impl Issuer {
             let theirs = shown(&endpoints.issuer);
             let ours = &self.url;
             return Err(Rejection::Unavailable(format!(
-                "its issuer is {theirs:?}, but {ours:?} is configured"
+                "the provider reports the issuer {theirs:?}, but {ours:?} is configured"
             )));
         }
 
@@ -221,8 +221,12 @@ pub(super) async fn request<T: DeserializeOwned>(
 /// Returns the address of an endpoint, which must use TLS unless it is on this machine.
 pub(super) fn endpoint(url: &str) -> Result<Address, Rejection> {
     let address = Address::parse(url).ok().filter(Address::is_private);
-    address
-        .ok_or_else(|| Rejection::Unavailable(format!("its endpoint {:?} is not an https URL", shown(url))))
+    address.ok_or_else(|| {
+        Rejection::Unavailable(format!(
+            "the provider's endpoint {:?} is not an https URL",
+            shown(url)
+        ))
+    })
 }
 
 /// Truncates untrusted text, and makes it safe to print.
@@ -236,13 +240,13 @@ pub(super) fn invalid(why: &str) -> Rejection {
 
 fn reason(kind: &ErrorKind) -> Rejection {
     match kind {
-        ErrorKind::ExpiredSignature => invalid("it has expired"),
-        ErrorKind::ImmatureSignature => invalid("it is not valid yet"),
-        ErrorKind::InvalidAudience => invalid("it is for another audience"),
-        ErrorKind::InvalidIssuer => invalid("it is from another issuer"),
-        ErrorKind::InvalidSignature => invalid("its signature does not match"),
-        ErrorKind::InvalidAlgorithm => invalid("its algorithm does not match the issuer's key"),
-        ErrorKind::MissingRequiredClaim(name) => invalid(&format!("it has no `{name}` claim")),
-        _ => invalid("it is malformed, or uses an unsupported algorithm"),
+        ErrorKind::ExpiredSignature => invalid("the token has expired"),
+        ErrorKind::ImmatureSignature => invalid("the token is not valid yet"),
+        ErrorKind::InvalidAudience => invalid("the audience does not match"),
+        ErrorKind::InvalidIssuer => invalid("the issuer does not match"),
+        ErrorKind::InvalidSignature => invalid("the signature does not match"),
+        ErrorKind::InvalidAlgorithm => invalid("the algorithm does not match the issuer's key"),
+        ErrorKind::MissingRequiredClaim(name) => invalid(&format!("the `{name}` claim is missing")),
+        _ => invalid("the token is malformed or uses an unsupported algorithm"),
     }
 }

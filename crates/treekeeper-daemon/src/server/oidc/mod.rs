@@ -88,7 +88,7 @@ impl Oidc {
             serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
         let url = claims::issuer_of(&unverified);
         let Some(issuer) = self.issuers.get(url) else {
-            return Some(Err(invalid("its issuer is not configured")));
+            return Some(Err(invalid("the issuer is not configured")));
         };
         let rules = self.settings.rules.iter().filter(|rule| rule.issuer == url);
         let audiences: Vec<&str> = rules.map(|rule| rule.audience.as_str()).collect();
@@ -150,7 +150,7 @@ impl Oidc {
         if claims.get("nonce").is_none_or(|nonce| *nonce != pending.nonce)
             || claims.get("azp").is_some_and(|party| party != client_id)
         {
-            return Err(invalid("it belongs to another sign-in"));
+            return Err(invalid("the token belongs to another sign-in"));
         }
         // Some providers send groups and names only from this endpoint.
         if let (Some(url), Some(token)) = (&published.endpoints.userinfo_endpoint, granted.access_token) {

@@ -16,26 +16,27 @@ pub(crate) struct Form {
 #[rustfmt::skip]
 pub(crate) const FORMS: [Form; 8] = [
     Form { kind: ActionKind::Approve, address: "/fleet/approve", title: "Approve",
-        about: "The stage deploys this commit as soon as its windows allow. The approval applies to no \
-                other commit." },
+        about: "The stage deploys this commit as soon as its windows allow. The approval applies only to \
+                this commit." },
     Form { kind: ActionKind::Promote, address: "/fleet/promote", title: "Skip gates",
-        about: "The stage deploys this commit without earlier stages, approval, windows and freezes." },
+        about: "The stage deploys this commit regardless of earlier stages, approvals, windows \
+                and freezes." },
     Form { kind: ActionKind::Reject, address: "/fleet/reject", title: "Reject",
-        about: "No further cluster gets this commit. No cluster is pinned, and newer commits move on as \
-                usual." },
+        about: "Prevents further clusters from deploying this commit, without pinning any cluster. Newer \
+                commits are promoted as usual." },
     Form { kind: ActionKind::Retry, address: "/fleet/retry", title: "Retry",
-        about: "The commit is deployed and watched again. Later stages follow at once, unless they have \
-                an approval or a window." },
+        about: "The commit is deployed and watched again. Later stages follow immediately, unless they \
+                require an approval or a window." },
     Form { kind: ActionKind::Rollback, address: "/fleet/rollback", title: "Roll back",
-        about: "Deploys this commit to every cluster of the stage, and pins them there until you unpin \
-                them." },
+        about: "Deploys this commit to every cluster of the stage and pins the clusters at this commit until \
+                you unpin them." },
     Form { kind: ActionKind::Stop, address: "/fleet/stop", title: "Stop",
-        about: "Blocks all host deploys and syncs until you resume. A cluster that is down is stopped \
-                when it returns." },
+        about: "Blocks all host deploys and syncs until you resume. An unreachable cluster is stopped when \
+                it becomes reachable again." },
     Form { kind: ActionKind::Resume, address: "/fleet/resume", title: "Resume",
         about: "Lifts the stop of every cluster, so that syncs run and hosts deploy again." },
     Form { kind: ActionKind::Unpin, address: "/fleet/unpin", title: "Unpin",
-        about: "Removes the pin of every cluster, so that they deploy newer commits again." },
+        about: "Removes the pin from every cluster, so that the clusters deploy newer commits again." },
 ];
 
 impl Form {

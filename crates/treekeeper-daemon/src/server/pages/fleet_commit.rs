@@ -42,7 +42,7 @@ pub(crate) async fn page(
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Response {
     let Ok(Query(followed)) = followed else {
-        return answer::problem(&Problem::usage("`revision` must be given once"));
+        return answer::problem(&Problem::usage("`revision` must be specified exactly once"));
     };
     let (commit, facts) = match context.followed(&followed.revision).await {
         Ok(found) => found,

@@ -220,8 +220,8 @@ impl FormPage {
                     || matches!(member.health.trouble, Some((ClusterBlocker::Stopped, _)))
             };
             self.needs_force = facts.members_of(stage).any(is_held);
-            let refusal =
-                "the stage can only return to an earlier commit that it had, and that has failed nowhere";
+            let refusal = "the stage can roll back only to a commit that it deployed earlier and that has \
+                           not failed in any cluster";
             if self.denial.is_none() && !facts.can_roll_back(stage, commit) {
                 self.denial = Some(refusal.to_owned());
             }

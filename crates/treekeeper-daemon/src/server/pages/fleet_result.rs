@@ -79,7 +79,7 @@ pub(crate) async fn page(
         (stage.is_none() || cluster.stage == stage) && caller.sees(cluster.stage.as_deref())
     });
     if clusters.is_empty() {
-        return answer::problem(&Problem::absent("there is no such stage"));
+        return answer::problem(&Problem::absent("the stage does not exist"));
     }
 
     let reads: Vec<_> = clusters

@@ -86,7 +86,7 @@ impl Row {
             saved: known.saved,
             failures: known
                 .losses()
-                .map(|loss| format!("it {loss}"))
+                .map(|loss| format!("the operation {loss}"))
                 .chain(known.failures.clone())
                 .collect(),
             created: known.created,

@@ -94,14 +94,14 @@ pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
         "/orders/stop",
         ActionKind::Stop,
         "Stop everything",
-        "Blocks all syncs and deploys until you resume. The current version keeps running.",
+        "Blocks all syncs and deploys until you resume. The deployed commit stays live.",
     ),
     act(
         "resume",
         "/orders/resume",
         ActionKind::Resume,
         "Resume",
-        "Lifts ALL STOP, or a pause of deploys. Any other hold stays.",
+        "Lifts ALL STOP or a pause of host deploys. Other holds remain in effect.",
     ),
     act(
         "pause",
@@ -122,7 +122,7 @@ pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
         "/orders/rollback",
         ActionKind::Rollback,
         "Roll back",
-        "Deploys an earlier commit, and pins the cluster there until you unpin it.",
+        "Deploys an earlier commit and pins the cluster at that commit until you remove the pin.",
     ),
     act(
         "unpin",
@@ -143,29 +143,29 @@ pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
         "/orders/retry",
         ActionKind::Retry,
         "Retry",
-        "Gives a failed commit another chance. It lifts no stop, pause or pin.",
+        "Allows a failed commit to be tried again. A retry does not lift a stop, pause or pin.",
     ),
     act(
         "drain",
         "/orders/drain",
         ActionKind::Drain,
         "Drain",
-        "Takes a host out of service, so that nothing waits for it. Stop its agent first.",
+        "Takes a host out of service, so that nothing waits for the host. Stop the host's agent first.",
     ),
     act(
         "remove-host",
         "/orders/remove-host",
         ActionKind::RemoveHost,
         "Remove",
-        "Removes a host from the roster. Stop its agent first.",
+        "Removes a host from the roster. Stop the host's agent first.",
     ),
     grave(
         "abort",
         "/orders/abort",
         ActionKind::Abort,
         "Abort",
-        "Aborts the running operation. Changes that it has written remain, and the next sync \
-         finishes the rest.",
+        "Aborts the running operation. Changes that are already written remain, and the next sync applies \
+         the rest.",
     ),
 ];
 

@@ -43,7 +43,7 @@ impl Collections {
 
         let answer = read_optional(context, Query::Collections).await;
         let unreadable = || Collections {
-            faults: vec!["The collections cannot be read from ZooKeeper now.".to_owned()],
+            faults: vec!["The collections cannot be read from ZooKeeper.".to_owned()],
             ..Collections::default()
         };
         let Some(Answer::Collections(clouds)) = answer.as_deref() else {
@@ -116,7 +116,7 @@ impl LastReload {
             .known_skipped()
             .is_some_and(|skipped| skipped.configsets.contains_key(configset))
         {
-            return LastReload::new(WAIT, "incomplete", "some replicas have missed the reload");
+            return LastReload::new(WAIT, "incomplete", "some replicas missed the reload");
         }
 
         // A successful reload leaves no record, so it cannot be told from none.

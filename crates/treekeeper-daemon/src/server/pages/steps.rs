@@ -149,8 +149,8 @@ fn page(subject: &Subject) -> Option<(&'static str, String)> {
             ),
         ),
         Subject::Drift => ("Review the drift", "/drift".to_owned()),
-        Subject::Hosts => ("Open the hosts", "/hosts".to_owned()),
-        Subject::Fleet | Subject::Progress(_) => ("Open the pipeline", "/fleet".to_owned()),
+        Subject::Hosts => ("View the hosts", "/hosts".to_owned()),
+        Subject::Fleet | Subject::Progress(_) => ("View the pipeline", "/fleet".to_owned()),
         Subject::Status | Subject::NewStatus | Subject::Fetch | Subject::Lock | Subject::Diagnosis => {
             return None;
         }
@@ -190,7 +190,8 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
             return None;
         };
         Some(format!(
-            "{:.12} has failed here; check in the plan that the next sync does not bring its change back",
+            "{:.12} failed in this cluster; review the plan to make sure that the next sync does not \
+             reintroduce the failed change",
             verdict.commit
         ))
     };
@@ -198,11 +199,17 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
     match action {
         ActionKind::Resume if failed.is_none() => relapse(),
         ActionKind::Resume if status.has(Kind::Stopped) => Some(format!(
-            "resuming keeps {} live; roll back instead, unless it is not the cause",
+            "resuming keeps {} live; roll back instead, unless that commit is not the cause",
             failed?
         )),
-        ActionKind::Heal => Some(format!("this replaces any hotfix by the values of {}", failed?)),
-        ActionKind::Sync => Some(format!("{} is live; check that this plan fixes it", failed?)),
+        ActionKind::Heal => Some(format!(
+            "healing overwrites any hotfix with the values of {}",
+            failed?
+        )),
+        ActionKind::Sync => Some(format!(
+            "{} is live; check that this plan fixes the failure",
+            failed?
+        )),
         ActionKind::Unpin => held_by(&[Kind::Stopped])
             .or_else(relapse)
             .or_else(|| held_by(&[Kind::SyncsPaused])),

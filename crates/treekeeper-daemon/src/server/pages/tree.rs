@@ -285,12 +285,12 @@ fn stat(znode: &ZnodeDetails) -> Vec<(&'static str, String)> {
         ("data version", report.version.to_string()),
         ("created", time(report.ctime)),
         ("last set", time(report.mtime)),
-        ("created by", format!("0x{:x}", report.czxid)),
-        ("last set by", format!("0x{:x}", report.mzxid)),
+        ("creation zxid", format!("0x{:x}", report.czxid)),
+        ("modification zxid", format!("0x{:x}", report.mzxid)),
         ("children", report.children.to_string()),
         (
             "session",
-            session.map_or("none: it is persistent".to_owned(), Clone::clone),
+            session.map_or("none (persistent znode)".to_owned(), Clone::clone),
         ),
     ]
 }
@@ -316,17 +316,15 @@ async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
-                "This znode is not in git: it is ephemeral, and disappears with its session.".to_owned()
+                "This znode is not in git: it is ephemeral and is deleted when its session ends.".to_owned()
             }
             UndefinedWord::Reserved => {
                 "This znode is reserved for treekeeper, the hosts or the locks.".to_owned()
             }
             UndefinedWord::Orphan => {
-                "This znode was removed from git, and is kept until it is pruned.".to_owned()
+                "This znode was removed from git but is kept until it is pruned.".to_owned()
             }
-            UndefinedWord::Extra => {
-                "This znode is not in git. Another client created it, and a repair deletes it.".to_owned()
-            }
+            UndefinedWord::Extra => "This znode was created outside git. A repair deletes it.".to_owned(),
             UndefinedWord::Application => found.owner.as_ref().map(owned).unwrap_or_default(),
             UndefinedWord::Unmanaged => "This znode is not managed.".to_owned(),
         }),
@@ -376,13 +374,15 @@ fn defined(found: &DefinedReport) -> Files {
             _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
             LiveWord::Same => "The live znode matches the deployed commit.".to_owned(),
             LiveWord::Differs if !text.is_empty() && text.iter().all(|row| row.is_same) => {
-                "The live znode differs from the deployed commit, in a masked secret, in whitespace, or \
-                 after the first 5,000 lines."
+                "The live znode differs from the deployed commit. The difference is in a masked secret, in \
+                 whitespace, or after the first 5,000 lines."
                     .to_owned()
             }
-            LiveWord::NotCompared => "The file is encrypted, and was not compared.".to_owned(),
+            LiveWord::NotCompared => "The file is encrypted and was not compared.".to_owned(),
             LiveWord::Differs => "The live znode differs from the deployed commit.".to_owned(),
-            LiveWord::Missing => "The deployed commit defines this znode, but it does not exist.".to_owned(),
+            LiveWord::Missing => {
+                "The deployed commit defines this znode, but the znode does not exist.".to_owned()
+            }
         },
         differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),

@@ -23,9 +23,9 @@ impl HostsPath {
         let path = ZnodePath::parse(text).map_err(|error| printable(&error.to_string()).into_owned())?;
         let is_taken = path.is_reserved() && path.as_str() != HOSTS_PATH;
         match path.names().count() {
-            1 if is_taken => Err("it belongs to treekeeper, ZooKeeper or a lock".to_owned()),
+            1 if is_taken => Err("the znode is reserved for treekeeper, ZooKeeper or a lock".to_owned()),
             1 => Ok(HostsPath(path)),
-            _ => Err("it is not a top-level znode, such as /hosts".to_owned()),
+            _ => Err("expected a top-level znode, such as /hosts".to_owned()),
         }
     }
 

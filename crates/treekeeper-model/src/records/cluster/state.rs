@@ -440,14 +440,14 @@ impl StateReading {
 
         if data.len() > OWN_NODE_BYTES_MAX {
             return damaged(format!(
-                "it has {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
+                "the znode is {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
                 data.len()
             ));
         }
 
         let other_schema = |schema: u32| {
             damaged(format!(
-                "its schema is {schema}, but this release reads {STATE_SCHEMA}"
+                "unsupported schema version {schema} (this release supports {STATE_SCHEMA})"
             ))
         };
         match serde_json::from_slice::<ClusterState>(data) {

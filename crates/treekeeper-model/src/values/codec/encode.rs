@@ -7,7 +7,7 @@ use crate::{Properties, Text, Value};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// A lone `string_value` that is not a byte string.
-    #[error("a lone string_value must be a byte string")]
+    #[error("string_value must be a byte string if it is the only property")]
     StringValueNotBytes,
     /// A byte string that is not UTF-8 where JSON needs text.
     #[error("the byte string in {key:?} is not UTF-8")]

@@ -193,7 +193,9 @@ impl Fleet {
         let members = records.map(|record| Member {
             name: record.cluster.clone(),
             stage: self.stages.iter().position(|stage| stage.name == record.name),
-            unavailable: Some(Unavailable::Unreachable("it has not been read yet".to_owned())),
+            unavailable: Some(Unavailable::Unreachable(
+                "the cluster has not been read yet".to_owned(),
+            )),
             ..Member::default()
         });
         members.collect()

@@ -429,7 +429,7 @@ impl controller::Service for Service {
         };
         let after = self
             .tree(commit)
-            .ok_or_else(|| Problem::error("its files have errors"))?;
+            .ok_or_else(|| Problem::error("the commit's files have errors"))?;
         Ok(Arc::new(Written::between(
             commit.clone(),
             before.and_then(|it| self.tree(it)),

@@ -72,7 +72,7 @@ fn capture_handles_aliases_and_keys_with_both_value_and_children() {
     own:
       "": 7
       k: 1
-    skipped /m/base/y: no edit of the keys in base/keys.yaml changes this znode alone
+    skipped /m/base/y: no edit of the keys in base/keys.yaml changes only this znode
     "#);
 }
 

@@ -18,9 +18,10 @@ impl Parser<'_> {
         while let Some(operator) = self.one_of(&["(", "[", "."]) {
             count += 1;
             if self.depth + count > NESTING_MAX {
-                return Err(
-                    limit(format!("the expression nests more than {NESTING_MAX} levels")).at(self.span()),
-                );
+                return Err(limit(format!(
+                    "the expression is nested more than {NESTING_MAX} levels deep"
+                ))
+                .at(self.span()));
             }
             node = match operator {
                 "[" => self.subscript(start, node)?,

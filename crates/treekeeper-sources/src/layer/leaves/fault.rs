@@ -44,7 +44,7 @@ impl Fault {
             code: Code::AMBIGUOUS_LEAF,
             message: message.into(),
             at,
-            help: "write each key once, directly with its value",
+            help: "define each key only once",
         }
     }
 

@@ -52,6 +52,7 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
 fn fault(text: &str, start: usize, error: &serde_json::Error) -> Fault {
     let error = json_error(&text[start..], error);
     let at = start + error.at;
-    Fault::syntax(format!("the file is not valid JSON: {}", error.message), at..at)
-        .with_help("JSON does not allow comments, trailing commas or single quotes; a .yaml file does")
+    Fault::syntax(format!("the file is not valid JSON: {}", error.message), at..at).with_help(
+        "JSON does not allow comments, trailing commas or single quotes; use a .yaml file if you need them",
+    )
 }

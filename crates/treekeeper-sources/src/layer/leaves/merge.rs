@@ -54,9 +54,9 @@ impl LaterKeys {
         match lists.find_map(|(list, _)| self.numbered.get_key_value(list)) {
             None => Ok(()),
             Some((list, (part, at))) => {
-                let fault = Fault::ambiguous(format!("this sets only part of the list {list}"), at.clone());
-                let help = "a later list replaces the earlier one: write all of its items, starting at \
-                     [0]";
+                let fault =
+                    Fault::ambiguous(format!("this key sets only part of the list {list}"), at.clone());
+                let help = "a later list replaces the earlier list: specify all items, starting at [0]";
                 Err((*part, fault.with_help(help)))
             }
         }

@@ -142,7 +142,7 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
         Some("json") => json::read(text()?, mount.separator, limits),
         Some("properties") => properties::read(&file.bytes, mount.separator),
         _ => Err(
-            Fault::syntax("cannot tell the file's format from its extension", 0..0).with_help(
+            Fault::syntax("cannot determine the file's format from its extension", 0..0).with_help(
                 "layout `leaves` reads .yaml, .yml, .json and .properties; use layout `files` \
                  for other files",
             ),
@@ -216,7 +216,7 @@ fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
     (bytes > allowed).then(|| Fault {
         code: Code::DATA_TOO_LONG,
         message: format!(
-            "the value of {} has {bytes} bytes; the limit for a znode is {allowed}",
+            "the value of {} is {bytes} bytes; the limit for a znode is {allowed}",
             leaf.path
         ),
         at: leaf.at.clone(),

@@ -86,10 +86,10 @@ impl Flattener<'_> {
             if bytes > allowed {
                 return Err(Fault {
                     code: Code::CHILD_NAMES_TOO_LONG,
-                    message: format!("the keys up to here have {bytes} bytes; the limit is {allowed}"),
+                    message: format!("the keys up to this point total {bytes} bytes; the limit is {allowed}"),
                     at: at.clone(),
-                    help: "ZooKeeper lists all children in one reply, so nest the keys, or raise \
-                         limits.child_names_bytes",
+                    help: "nest the keys, or raise limits.child_names_bytes; ZooKeeper lists all children in \
+                           one reply",
                 });
             }
 
@@ -123,7 +123,7 @@ impl Flattener<'_> {
         if bytes > allowed {
             return Err(Fault {
                 code: Code::PATH_TOO_LONG,
-                message: format!("the path of this key has {bytes} bytes; the limit is {allowed}"),
+                message: format!("the path of this key is {bytes} bytes; the limit is {allowed}"),
                 at: at.clone(),
                 help: "the limit is set by limits.path_bytes",
             });

@@ -134,17 +134,17 @@ fn reason(tree: &LiveTree, start: NodeId, id: NodeId, limits: &LayerLimits) -> O
     let bytes = node.data.len();
     let allowed = limits.node_data_bytes;
     if node.is_unread() {
-        Some("its ACL does not allow reading it".to_owned())
+        Some("the znode's ACL denies read access".to_owned())
     } else if let Err(error) = check_name(tree.name(id)) {
         Some(error.to_string())
     } else if activation(key, &String::from_utf8_lossy(&node.data)).is_some() {
-        Some("as a key, it would select the profiles that the file applies to".to_owned())
+        Some("as a key, the znode would restrict the file to certain profiles".to_owned())
     } else if bytes > allowed {
         Some(format!(
-            "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"
+            "the znode's data is {bytes} bytes, which exceeds limits.node_data_bytes ({allowed})"
         ))
     } else if std::str::from_utf8(&node.data).is_err() {
-        Some("its data is not UTF-8".to_owned())
+        Some("the znode's data is not UTF-8".to_owned())
     } else {
         None
     }

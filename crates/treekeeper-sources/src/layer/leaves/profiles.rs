@@ -56,7 +56,7 @@ pub(super) fn select(document: Vec<Leaf>, profiles: Option<&[String]>) -> Result
     match of_kind(Activation::OnCloudPlatform).next() {
         None => Ok(leaves),
         Some(leaf) => Err(Fault::ambiguous(
-            "the document applies only on a cloud platform, which a sync cannot detect",
+            "the document requires a cloud platform, which a sync cannot detect",
             leaf.at.clone(),
         )
         .with_help("use spring.config.activate.on-profile, and list the profile in the mount's `profiles`")),
@@ -68,7 +68,7 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
     let Some(profiles) = profiles else {
         return Err(Fault {
             code: Code::NO_PROFILES,
-            message: "the document names a profile, and the mount has no `profiles`".to_owned(),
+            message: "the document specifies a profile, but the mount has no `profiles`".to_owned(),
             at: leaf.at.clone(),
             help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or \
                    `profiles = []` for none",
@@ -77,7 +77,7 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
     // Spring expands `${name}` at run time and Maven expands `@name@` in a build, so the value is unknown.
     if leaf.text.contains("${") || leaf.text.starts_with('@') {
         let fault = Fault::ambiguous("the profile is a placeholder", leaf.at.clone());
-        return Err(fault.with_help("write the name of the profile"));
+        return Err(fault.with_help("replace the placeholder with a profile name"));
     }
 
     let mut is_true = false;

@@ -45,8 +45,8 @@ pub(super) fn read(bytes: &[u8], separator: Separator) -> Result<Reading, Fault>
         let is_conditional = leaves.iter().any(|it| activation(&it.path, &it.text).is_some());
         let is_inside = |at: &Range<usize>| leaves.iter().any(|leaf| leaf.at.start > at.start);
         if let Some(at) = document.doubtful.filter(|at| is_conditional && is_inside(at)) {
-            let message = "Spring treats this line as a comment, so the profile would apply to both sides \
-                 of it";
+            let message = "Spring treats this line as a comment, so the profile would apply to the keys both \
+                           above and below it";
             let help = "start the separator in the first column, with no comment directly above or below it";
             reading.faults.push(Fault::ambiguous(message, at).with_help(help));
         }
@@ -98,7 +98,7 @@ impl Source<'_> {
             if is_json || markup.iter().any(|it| text.starts_with(it)) {
                 let format = if is_json { "JSON" } else { "XML or HTML" };
                 let fault = Fault::syntax(
-                    format!("the file is {format}, not properties"),
+                    format!("the file is {format}, not a properties file"),
                     self.line(first.start),
                 );
                 return Err(
@@ -167,7 +167,7 @@ impl Source<'_> {
                         entries[earlier].clear();
                         faults.push(Fault {
                             code: Code::REPEATED_KEY,
-                            message: format!("the key {} is repeated, and its last value is used", entry.key),
+                            message: format!("duplicate key {}; the last value is used", entry.key),
                             at: self.line(entry.start),
                             help: "remove the earlier line",
                         });
@@ -191,7 +191,7 @@ impl Source<'_> {
         }
         if entry.has_lone_surrogate {
             return Err(
-                Fault::syntax("a \\u escape is half of a surrogate pair", at).with_help(BACKSLASH_HELP)
+                Fault::syntax("a \\u escape encodes an unpaired surrogate", at).with_help(BACKSLASH_HELP)
             );
         }
 

@@ -63,7 +63,7 @@ impl Key<'_> {
         let name = property(&self.name);
         if self.leaf.is_empty_map {
             return Some(self.warning(
-                format!("the empty map {name} becomes an empty text, which Spring cannot bind"),
+                format!("the empty map {name} becomes an empty string, which Spring cannot bind"),
                 "remove the key",
             ));
         }
@@ -84,7 +84,7 @@ impl Key<'_> {
         is_early.then(|| {
             self.warning(
                 format!("Spring ignores {name} in ZooKeeper{exception}"),
-                "set it in the application's own file or environment",
+                "set the property in the application's own file or environment",
             )
         })
     }
@@ -123,10 +123,10 @@ fn gaps(keys: &[Key<'_>]) -> Vec<(usize, Fault)> {
             && (missing > 0 || index <= FIRST_INDEX_MAX)
         {
             let message = format!(
-                "the list {} lacks item {missing}, so Spring cannot bind it",
+                "the list {} is missing item {missing}, so Spring cannot bind the list",
                 property(list)
             );
-            found.push(key.warning(message, "number the items from 0, without a gap"));
+            found.push(key.warning(message, "number the items consecutively, starting at 0"));
         }
     }
     found
@@ -147,7 +147,7 @@ fn spellings(keys: &[Key<'_>]) -> Vec<(usize, Fault)> {
             .or(other_list.map(|(_, key)| key))
         {
             let message = format!(
-                "{} and {} are one property to Spring, and either may win",
+                "Spring treats {} and {} as the same property, and may use either value",
                 other.leaf.path, key.leaf.path
             );
             found.push(key.warning(message, "use one spelling in all layers and documents"));

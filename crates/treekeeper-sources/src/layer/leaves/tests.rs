@@ -159,22 +159,22 @@ fn ambiguous_or_invalid_files_are_rejected_with_their_position() {
     TK1308 2:1 a/b is already defined
     TK1306 1:1 the key has an empty segment, and a znode name cannot be empty
     TK1307 1:3 \u must be followed by four hexadecimal digits
-    TK1307 2:1 a \u escape is half of a surrogate pair
+    TK1307 2:1 a \u escape encodes an unpaired surrogate
     TK0112 1:2 the file contains a NUL byte
     TK0117 1:1 the file contains an unresolved merge conflict
-    TK1307 1:1 the file is XML or HTML, not properties
-    TK1307 1:1 the file is JSON, not properties
-    TK1307 2:14 the file is not valid JSON: it has a comment
-    TK1307 1:9 the file is not valid JSON: it has a trailing comma
+    TK1307 1:1 the file is XML or HTML, not a properties file
+    TK1307 1:1 the file is JSON, not a properties file
+    TK1307 2:14 the file is not valid JSON: comments are not allowed
+    TK1307 1:9 the file is not valid JSON: trailing commas are not allowed
     TK1307 1:2 the file is not valid JSON: key must be a string
     TK1307 1:10 the file is not valid JSON: expected ident
     TK1307 1:14 the file is not valid JSON: unexpected end of hex escape
     TK1307 2:1 the file is not valid JSON: trailing characters
     TK1308 1:10 duplicate key a
     TK1307 1:1 the file is not valid JSON: expected value
-    TK1307 1:261 it is nested more than 256 levels deep
+    TK1307 1:261 the document is nested more than 256 levels deep
     TK1307 3:3 \u must be followed by four hexadecimal digits
-    TK1307 1:1 cannot tell the file's format from its extension
+    TK1307 1:1 cannot determine the file's format from its extension
     TK1307 1:256 recursion limit exceeded
     TK1307 1:259 recursion limit exceeded
     ");
@@ -288,9 +288,9 @@ fn znodes_that_cannot_be_exported_as_keys_are_reported() {
         .iter()
         .map(|one| format!("{} {}: {}\n", one.path, one.below, one.reason));
     insta::assert_snapshot!(said.collect::<String>() + &printed.text, @r#"
-    /a/below 0: its data is not UTF-8
-    /b/bytes 0: its data is not UTF-8
-    /spring/profiles 0: as a key, it would select the profiles that the file applies to
+    /a/below 0: the znode's data is not UTF-8
+    /b/bytes 0: the znode's data is not UTF-8
+    /spring/profiles 0: as a key, the znode would restrict the file to certain profiles
     a:
       "": 1
       x: 2

@@ -43,7 +43,7 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
             _ => name_reason(tree.name(id)).or_else(|| data_reason(&node.data, limits)),
         };
         let reason = if node.is_unread() {
-            Some("its ACL does not allow reading it".to_owned())
+            Some("the znode's ACL denies read access".to_owned())
         } else {
             reason
         };
@@ -121,8 +121,8 @@ fn data_reason(data: &[u8], limits: &LayerLimits) -> Option<String> {
     let allowed = limits.node_data_bytes;
     if bytes > allowed {
         return Some(format!(
-            "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"
+            "the znode's data is {bytes} bytes, which exceeds limits.node_data_bytes ({allowed})"
         ));
     }
-    GitFilterOutput::of(data).map(|it| format!("it contains {}, which mounts reject", it.what))
+    GitFilterOutput::of(data).map(|it| format!("the znode's data is {}, which cannot be mounted", it.what))
 }

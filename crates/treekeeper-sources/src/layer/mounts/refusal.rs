@@ -59,13 +59,9 @@ pub(super) fn declaration(declared: &DeclaredMount) -> Option<Diagnostic> {
     }
     Some(diagnostic(
         Code::RUN_TIME_ROOT,
-        format!(
-            "{root} is the runtime state of a running system, and a sync would overwrite or \
-             delete it"
-        ),
+        format!("{root} contains runtime state, which a sync would overwrite or delete"),
         declared.label("at", "mounted here"),
-        "mount only configuration, such as Solr's /configs; if this is intended, add `i_know = \
-         true`"
+        "mount only configuration, such as Solr's /configs; to mount this znode anyway, add `i_know = true`"
             .to_owned(),
     ))
 }
@@ -86,9 +82,9 @@ pub(super) fn empty(declared: &DeclaredMount, ignored: &[MountEntry<'_>]) -> Dia
         )
     } else {
         (
-            format!("{from} does not exist, or is an empty directory"),
-            "`from` is relative to the directory of this file, and git does not store empty \
-         directories or ignored files",
+            format!("{from} does not exist or is an empty directory"),
+            "`from` is relative to this file's directory; git does not store empty directories or ignored \
+             files",
         )
     };
 
@@ -112,8 +108,8 @@ pub(super) fn no_leaves_files(declared: &DeclaredMount, skipped: &[MountEntry<'_
             declared.mount.from
         ),
         declared.label("from", "nothing to mount"),
-        "layout `leaves` skips subdirectories, hidden and ignored files, and the files of other \
-         mounts; correct `from` or `ignore`"
+        "correct `from` or `ignore`; layout `leaves` skips subdirectories, hidden files, ignored files and \
+         the files of other mounts"
             .to_owned(),
     )
 }
@@ -128,7 +124,7 @@ pub(super) fn ignore_of_one_file(declared: &DeclaredMount, listed: &[MountEntry<
         Code::BAD_LEAVES,
         format!("`ignore` applies to a directory, but {} is a file", mount.from),
         declared.label("ignore", "has no effect"),
-        "to leave keys to an application, list their znodes in `ignore` of [ownership]".to_owned(),
+        "to let an application manage keys, list their znodes in `ignore` of [ownership]".to_owned(),
     ))
 }
 
@@ -153,7 +149,7 @@ pub fn inside_submodule(declared: &DeclaredMount, submodule: &str) -> Diagnostic
         Code::SUBMODULE,
         format!("{} is inside the submodule {submodule}", declared.mount.from),
         declared.label("from", "mounted here"),
-        "its files are in another repository: commit them here".to_owned(),
+        "a submodule's files are in another repository: commit them to this repository".to_owned(),
     )
 }
 
@@ -164,14 +160,14 @@ pub(super) fn not_a_file(declared: &DeclaredMount, name: &str, kind: Kind) -> Di
         Kind::Symlink => (
             Code::NOT_MOUNTABLE,
             "a symbolic link",
-            "replace the link with the file itself, or add it to `ignore`",
+            "replace the link with the file itself, or add the link to `ignore`",
         ),
         Kind::Submodule => (
             Code::SUBMODULE,
             "a submodule",
-            "its files are in another repository: commit them here, or add it to `ignore`",
+            "commit the submodule's files to this repository, or add the submodule to `ignore`",
         ),
-        Kind::File | Kind::Special => (Code::NOT_MOUNTABLE, "a special file", "add it to `ignore`"),
+        Kind::File | Kind::Special => (Code::NOT_MOUNTABLE, "a special file", "add the file to `ignore`"),
     };
     diagnostic(
         code,
@@ -186,9 +182,9 @@ pub(super) fn bad_name(declared: &DeclaredMount, name: &str) -> Diagnostic {
     let path = path(declared, name);
     diagnostic(
         Code::BAD_FILE_NAME,
-        format!("the name of the file {path} is not a valid znode name"),
+        format!("the file name of {path} is not a valid znode name"),
         declared.label("from", "mounted here"),
-        "rename the file with git mv, or add it to `ignore`; names must be UTF-8 without \
+        "rename the file with `git mv`, or add it to `ignore`; names must be UTF-8 without \
          control characters"
             .to_owned(),
     )
@@ -199,10 +195,10 @@ pub(super) fn too_large(declared: &DeclaredMount, name: &str, bytes: u64, allowe
     let path = path(declared, name);
     diagnostic(
         Code::DATA_TOO_LONG,
-        format!("{path} has {bytes} bytes; the limit for a znode is {allowed}"),
+        format!("{path} is {bytes} bytes; the limit for a znode is {allowed}"),
         declared.label("from", "mounted here"),
-        "add the file to `ignore`; or raise jute.maxbuffer on every server and client, and set \
-         limits.jute_maxbuffer (and limits.node_data_bytes, if you set it) to match"
+        "add the file to `ignore`, or raise the limit: increase jute.maxbuffer on every server and client, \
+         then set limits.jute_maxbuffer (and limits.node_data_bytes, if set) to match"
             .to_owned(),
     )
 }
@@ -228,7 +224,7 @@ pub(super) fn twice(declared: &DeclaredMount, at: &ZnodePath, first: Option<&Dec
         Code::MOUNTED_TWICE,
         match first {
             Some(_) => format!("two mounts define {at}"),
-            None => format!("a tree file and a mount define {at}"),
+            None => format!("a tree file and a mount both define {at}"),
         },
         declared.label("at", "mounted here"),
         "a znode can be defined only once: mount at another znode, or remove one of the \
@@ -257,12 +253,12 @@ pub(super) fn limit(
 /// Refuses a configset that lacks the mount's `subdirectory`.
 pub(super) fn outside_subdirectory(declared: &DeclaredMount, file: &str) -> Diagnostic {
     let path = below(&declared.mount.from, file);
-    let help = "move the files into the subdirectory, or add this one to `ignore` and mount its directory \
-                separately";
+    let help = "move the files into the subdirectory; alternatively, add this file to `ignore` and mount its \
+                directory separately";
     diagnostic(
         Code::NOT_MOUNTABLE,
-        format!("{path} is outside the subdirectory that is mounted"),
-        declared.label("subdirectory", "only this is mounted"),
+        format!("{path} is outside the mounted subdirectory"),
+        declared.label("subdirectory", "only this subdirectory is mounted"),
         help.to_owned(),
     )
 }

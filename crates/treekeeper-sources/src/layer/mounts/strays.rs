@@ -67,7 +67,7 @@ pub fn warnings<'a>(
     let of_data = data_file.map(|path| Diagnostic {
         code: Code::STRAY_FILE,
         message: format!(
-            "{} holds the data of its directory's znode, but would become a znode",
+            "{} contains its directory's znode data, but would become a separate znode",
             refusal::path(declared, path)
         ),
         primary: declared.label("from", "mounted here"),
@@ -76,11 +76,14 @@ pub fn warnings<'a>(
     });
     let unmounted = declared.unmounted_configs.iter().map(|file| Diagnostic {
         code: Code::MISPLACED_CONFIG,
-        message: format!("{} is not deployed, because no mount takes it", printable(file)),
-        primary: declared.label("subdirectory", "only this is mounted"),
+        message: format!(
+            "{} is not deployed, because no mount includes it",
+            printable(file)
+        ),
+        primary: declared.label("subdirectory", "only this subdirectory is mounted"),
         secondary: None,
         help: Some(
-            "move its configset into the subdirectory, give it its own mount, or add it to `ignore`"
+            "move the configset into the subdirectory, mount it separately, or add the file to `ignore`"
                 .to_owned(),
         ),
     });
@@ -107,8 +110,8 @@ fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -
     Some(Diagnostic {
         code: Code::STRAY_FILE,
         message: match strays.len() {
-            1 => format!("{first} is a git or desktop metadata file, and would become a znode"),
-            all => format!("{all} git or desktop metadata files would become znodes, such as {first}"),
+            1 => format!("{first} is a git or desktop metadata file that would become a znode"),
+            all => format!("{all} git or desktop metadata files, such as {first}, would become znodes"),
         },
         primary: declared.label("from", "mounted here"),
         secondary: None,

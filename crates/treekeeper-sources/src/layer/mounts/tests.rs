@@ -133,8 +133,8 @@ fn znode_defined_by_two_sources_is_rejected() {
         of("", &["/a s", "/a s/t"]),
         of("", &["/a/t/b s", "/a s"]),
     ].join("\n"), @r"
-    TK1304 a tree file and a mount define /a/b
-    TK1304 a tree file and a mount define /a
+    TK1304 a tree file and a mount both define /a/b
+    TK1304 a tree file and a mount both define /a
     TK1304 two mounts define /a
     TK1304 two mounts define /a/t/b
     ");
@@ -149,10 +149,10 @@ fn files_that_cannot_become_znodes_are_reported() {
     );
     let large = format!("s/large={}", "x".repeat(1_040_001));
     insta::assert_snapshot!(reported("", &["/a s"], &[&large, "s/x\u{1}=1"]).replace('\u{1}', "^A"), @"
-    TK0406 s/large has 1040001 bytes; the limit for a znode is 1040000
-    TK1306 the name of the file s/x^A is not a valid znode name
+    TK0406 s/large is 1040001 bytes; the limit for a znode is 1040000
+    TK1306 the file name of s/x^A is not a valid znode name
     ");
-    insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 none does not exist, or is an empty directory");
+    insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 none does not exist or is an empty directory");
     let deep = format!("s/{}x=1", "d/".repeat(300));
     insta::assert_snapshot!(reported("", &["/a s"], &[&deep]).split('/').next_back().unwrap(), @"d is 257 levels deep; the limit is 256");
 }
@@ -192,12 +192,12 @@ fn mount_declarations_are_validated_before_listing_files() {
       = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
     "#);
     insta::assert_snapshot!(judged("/clickhouse", "x", ""), @r#"
-    error[TK1303]: /clickhouse/tables is the runtime state of a running system, and a sync would overwrite or delete it
+    error[TK1303]: /clickhouse/tables contains runtime state, which a sync would overwrite or delete
      --> treekeeper.toml:3:3
       |
     3 |   at = "/clickhouse"
       |   ^^^^^^^^^^^^^^^^^^ mounted here
-      = help: mount only configuration, such as Solr's /configs; if this is intended, add `i_know = true`
+      = help: mount only configuration, such as Solr's /configs; to mount this znode anyway, add `i_know = true`
     "#);
 }
 

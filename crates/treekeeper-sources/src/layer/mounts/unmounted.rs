@@ -48,7 +48,7 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
     }
     (!found.is_empty()).then(|| {
         format!(
-            "no mount covers {}; add a [[mount]] for what should be synced",
+            "no mount covers {}; add a [[mount]] for the files that you want to sync",
             printable(&listed(&found, NAMED_DETAILED_MAX))
         )
     })

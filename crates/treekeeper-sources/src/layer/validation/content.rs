@@ -102,7 +102,7 @@ impl<'a> Inspector<'a> {
                     return Some(None);
                 }
                 let problem =
-                    format!("is encrypted with {program}, and no [[encrypted]] rule matches its file");
+                    format!("is encrypted with {program}, but no [[encrypted]] rule matches its file");
                 (Code::CIPHERTEXT, at, problem)
             }
             // The parser of tree files already warns about this case.

@@ -8,7 +8,7 @@ use crate::document::{Document, Format, yaml};
 
 /// The way to turn a rule off.
 pub(super) const EMPTY_ADVICE: &str =
-    "Dubbo ignores an empty rule: delete it, or keep its entries and set `enabled: false`";
+    "Dubbo ignores an empty rule: delete the rule, or keep its entries and set `enabled: false`";
 
 /// Returns whether data are a valid rule of a kind.
 pub fn is_valid_rule(kind: &RuleKind, data: &[u8]) -> bool {
@@ -53,7 +53,7 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
             first.get("configVersion").is_some() || (first.get("key").is_some() && entries(first).is_some());
         let suffixes = Vec::from_iter(KINDS.iter().map(|kind| kind.suffix)).join(", .");
         return meant.map(misnamed).or_else(|| {
-            is_rule.then(|| format!("is never read by Dubbo: end its name with one of .{suffixes}"))
+            is_rule.then(|| format!("is never read by Dubbo: the name must end in one of .{suffixes}"))
         });
     };
 
@@ -65,19 +65,21 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
     if !is_known_subject || tree.child(center, kind.group) != Some(tree.parent(id)) {
         Some(misnamed(kind))
     } else if values.len() > 1 && !kind.has_several_documents {
-        Some("has several documents, so Dubbo ignores it: keep one".to_owned())
+        Some("has multiple documents, so Dubbo ignores the rule: keep only one document".to_owned())
     } else if !kind.has_several_documents && has_empty_document(&document.text) {
-        Some("has a `---` that adds an empty document, so Dubbo ignores it: remove that line".to_owned())
+        Some(
+            "has a `---` that adds an empty document, so Dubbo ignores the rule: remove that line".to_owned(),
+        )
     } else if kind.suffix == "configurators" && !is_empty(first) && is_for_no_one(subject, first) {
         Some(format!(
-            "is named after an application, but applies to no service of it: set \
-             `scope: application` and `key: {}`",
+            "is named after an application, but applies to none of its services: set `scope: application` \
+             and `key: {}`",
             printable(subject)
         ))
     } else if document.text.contains("!!org.")
         && yaml::read(&document.text).is_ok_and(|yaml| yaml.first_tagged.is_some())
     {
-        Some("has a class tag, so Dubbo ignores it: remove the tag".to_owned())
+        Some("has a class tag, so Dubbo ignores the rule: remove the tag".to_owned())
     } else {
         values
             .iter()
@@ -111,7 +113,7 @@ fn misnamed(
         ..
     }: &RuleKind,
 ) -> String {
-    let mut text = format!("is never read by Dubbo: name it {group}/APPLICATION.{suffix}");
+    let mut text = format!("is never read by Dubbo: rename the rule to {group}/APPLICATION.{suffix}");
     if *is_for_services {
         text += &format!(" or {group}/INTERFACE:VERSION:GROUP.{suffix}");
     }

@@ -166,12 +166,12 @@ impl Finding {
     pub(super) fn help(&self) -> Option<&'static str> {
         match self.code {
             Code::UNPARSABLE => Some(
-                "add a [[validate]] rule to the repository file to make this an error, or to set another \
-                 format",
+                "add a [[validate]] rule to the repository file to make this warning an error, or to specify \
+                 another format",
             ),
             Code::CIPHERTEXT => Some(
-                "add an [[encrypted]] rule; if the application decrypts it, set `content_warnings = \
-                 false` in the [[mount]]",
+                "add an [[encrypted]] rule; if the application decrypts the data, set \
+                 `content_warnings = false` in the [[mount]]",
             ),
             Code::CONFLICT_IN_DATA => Some(
                 "resolve the conflict; if the markers are intended, set `content_warnings = false` in the \

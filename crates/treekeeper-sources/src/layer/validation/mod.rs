@@ -137,7 +137,7 @@ impl Rule {
         } else if matches(&|_| true) {
             Some((
                 "matches only znodes without data, such as directories",
-                "match the znodes below them; a `leaves` mount stores each key as a znode, and not the file",
+                "match the child znodes instead; a `leaves` mount stores each key in a separate znode",
             ))
         } else {
             Some((
@@ -287,9 +287,7 @@ impl ValidationSummary {
         let mut warnings = self.of_rules.clone();
         warnings.extend(found.by_ref().take(WARNINGS_MAX).map(|it| it.in_one_line()));
         if let more @ 1.. = found.count() {
-            warnings.push(format!(
-                "{more} more changed znodes have a warning about their data"
-            ));
+            warnings.push(format!("content warnings not shown: {more}"));
         }
         warnings
     }

@@ -51,7 +51,7 @@ struct Known(BTreeMap<String, Arc<Value>>);
 
 impl Retrieve for Known {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
-        let value = self.0.get(uri.as_str()).ok_or("it was not read")?;
+        let value = self.0.get(uri.as_str()).ok_or("the schema file was not read")?;
         Ok(Value::clone(value))
     }
 }
@@ -248,7 +248,7 @@ fn wrong(message: String, primary: Label) -> Box<Diagnostic> {
         primary,
         secondary: None,
         help: Some(
-            "a schema and every file that it refers to must be in the commit; nothing is fetched".to_owned(),
+            "commit the schema and every file that it refers to; remote schemas are not fetched".to_owned(),
         ),
     })
 }

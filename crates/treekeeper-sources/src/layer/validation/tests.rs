@@ -126,17 +126,17 @@ fn syntax_errors_report_their_line_and_column() {
         (Format::Properties, b"a=1\npath=C:\\users\n"),
     ];
     assert_snapshot!(all.map(|(format, data)| judge(format, data, &[])).concat(), @r"
-    m/x:3:1: /m/x is not valid JSON: it has a trailing comma
+    m/x:3:1: /m/x is not valid JSON: trailing commas are not allowed
     m/x:1:8: /m/x is not valid JSON: unexpected end of input while parsing a list
     m/x:1:1: /m/x is not valid JSON: unexpected end of input while parsing a value
-    m/x:2:1: /m/x is not valid JSON: it has a comment
-    m/x:2:2: /m/x is not valid JSON: it is not UTF-8
-    m/x:1:18: /m/x is not well-formed XML: the text ends inside an element
+    m/x:2:1: /m/x is not valid JSON: comments are not allowed
+    m/x:2:2: /m/x is not valid JSON: invalid UTF-8
+    m/x:1:18: /m/x is not well-formed XML: unexpected end of input inside an element
     m/x:3:1: /m/x is not well-formed XML: expected 'b' tag, not 'a'
     m/x:2:1: /m/x is not well-formed XML: unexpected text or markup; a document must have exactly one root element
-    m/x:1:4: /m/x is not well-formed XML: it is not UTF-8
+    m/x:1:4: /m/x is not well-formed XML: invalid UTF-8
     m/x:1:8: /m/x is not a well-formed XML fragment: the element 'b' is not closed
-    m/x:1:5: /m/x is not a well-formed XML fragment: the element 'b' was not opened
+    m/x:1:5: /m/x is not a well-formed XML fragment: the closing tag 'b' has no opening tag
     m/x:1:1: /m/x is not a well-formed XML fragment: unexpected XML declaration
     m/x:3:2: /m/x is not valid YAML: illegal placement of ':' indicator
     m/x:3:3: /m/x is not valid YAML: duplicate key 'b'
@@ -232,7 +232,7 @@ fn deeply_nested_or_expanding_documents_produce_a_diagnostic() {
     assert!(judge(Format::Yaml, "&a [*a]", &anything).contains("is not valid YAML"));
     assert!(judge(Format::Yaml, "- ".repeat(50_000), &[]).contains("is not valid YAML"));
     assert!(judge(Format::Json, "[".repeat(50_000), &anything).contains("is not valid JSON"));
-    assert!(judge(Format::Xml, "<a>".repeat(50_000), &[]).contains("ends inside"));
+    assert!(judge(Format::Xml, "<a>".repeat(50_000), &[]).contains("unexpected end of input"));
 }
 
 #[test]

@@ -10,7 +10,7 @@ pub fn wildcard_warning(glob: &str, label: Label) -> Option<Diagnostic> {
     let wildcard = printable(unsupported(glob)?);
     Some(Diagnostic {
         code: Code::UNSUPPORTED_WILDCARD,
-        message: format!("{wildcard} is not a supported wildcard, and matches only itself"),
+        message: format!("{wildcard} is not a supported wildcard and is matched literally"),
         primary: label,
         secondary: None,
         help: Some("use * or **, or list the alternatives as separate globs".to_owned()),

@@ -148,7 +148,7 @@ fn diagnostic_shows_the_source_line_and_a_suggestion() {
       = help: keep one of the two lines
     ");
     insta::assert_snapshot!(rendered("/a\n    /b\n  /c\n"), @r"
-    error[TK0103]: the indentation matches no earlier line
+    error[TK0103]: the indentation does not match any earlier line
      --> t.zk:3:1
       |
     3 |   /c
@@ -165,7 +165,7 @@ fn control_characters_are_escaped_and_carets_are_aligned() {
       |
     1 | /é\u{1b}[31m\u{202e}b c
       | ^^^^^^^^^^^^^^^^^^^^^^^
-      = help: write a type after a colon, `/name : type`, and quote a name with spaces, `/ 'a name'`
+      = help: put a colon before a type (`/name : type`), or quote a name that contains spaces (`/ 'a name'`)
 
     error[TK0108]: a znode name cannot contain the character U+001B
      --> t.zk:2:3

@@ -124,8 +124,7 @@ impl<M: Machine> Agent<M> {
                         let node = printable(self.node.as_str());
                         let limit = wait_max.as_secs();
                         self.info(format!(
-                            "another session holds {node}: waiting up to {limit} s for it to \
-                             expire"
+                            "another session holds {node}: waiting up to {limit} s for that session to expire"
                         ));
                     }
                     first(self.machine.sleep(CLAIM_PAUSE), self.machine.cancelled()).await;

@@ -267,7 +267,7 @@ impl<M: Machine> Agent<M> {
                 RolloutProgress::Open => break,
                 RolloutProgress::Soaking(left) => {
                     return Ok(hold(
-                        "the canaries run it, and their soak time has not passed",
+                        "the canaries are running this version, but their soak time has not elapsed",
                         None,
                         left,
                     ));
@@ -298,7 +298,7 @@ impl<M: Machine> Agent<M> {
             // A canary may be waiting for a role lock that this host has kept, which would be a deadlock.
             self.yield_role(client, &pending).await?;
             return Ok(hold(
-                format!("the canary {} deploys it first", names(&pending)),
+                format!("the canary {} must deploy this version first", names(&pending)),
                 watches,
                 POLL_INTERVAL,
             ));
@@ -355,7 +355,7 @@ impl<M: Machine> Agent<M> {
         }
         if let (None, Some(parallel)) = (&turn.slot, rules.max_parallel) {
             let slots = slots(client, parallel).await?;
-            let why = format!("the limit of parallel deploys is reached ({slots})");
+            let why = format!("the limit on parallel deploys ({slots}) has been reached");
             wanted.push((&mut turn.slot, ZnodePath::fixed(SLOTS_PATH), slots, why));
         }
         for (place, directory, slots, why) in wanted {
@@ -420,7 +420,7 @@ async fn queued<C: Client>(
         ),
         Position::Deleted => {
             *lock = None;
-            hold("its place in the queue was deleted", None, Duration::ZERO)
+            hold("this host's entry in the queue was deleted", None, Duration::ZERO)
         }
     })
 }

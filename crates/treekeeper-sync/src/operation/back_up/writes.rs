@@ -80,7 +80,7 @@ impl Progress<'_> {
             .entry
             .take_number(cluster, numbers.chain(store.pending.iter().copied()))
         else {
-            let why = "the ACL of the history does not allow reading it".to_owned();
+            let why = "the history's ACL denies read access".to_owned();
             return self.cannot_back_up(self.unsaved().unwrap_or(Unsaved::Unwritable(why)));
         };
         if matches!(self.backup.refusal, Some(Unsaved::Unwritable(_))) {

@@ -28,7 +28,7 @@ pub async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, progress: 
     match run.shell.read_acls(paths).await {
         Ok(read) => warn_of_changed_acls(plan, &read, &mut run.receipt),
         Err(failure) => run.receipt.warnings.push(format!(
-            "the plan was applied, but could not be verified: {failure}"
+            "the plan was applied but could not be verified: {failure}"
         )),
     }
 }
@@ -52,8 +52,8 @@ fn note_drift(plan: &Plan, cluster: &ClusterReading, receipt: &mut Receipt) {
     let named = listed(&named.collect::<Vec<_>>(), NAMED_MAX);
     let verb = if managed.len() == 1 { "is" } else { "are" };
     receipt.notes.push(format!(
-        "{named} {verb} managed: any difference from {commit:.12} there is drift, and a \
-             later sync can revert it, unless [ownership] allows it"
+        "{named} {verb} managed: a later sync can revert any difference from {commit:.12} as drift, unless \
+         [ownership] allows the difference"
     ));
 }
 
@@ -68,8 +68,7 @@ fn warn_of_changed_acls(plan: &Plan, read: &[FoundAcl], receipt: &mut Receipt) {
     let differing: Vec<_> = differing.map(|((path, _), _)| printable(path.as_str())).collect();
     if !differing.is_empty() {
         receipt.warnings.push(format!(
-            "the ACL of {} differs from the one that was written: the server or another client has \
-             changed it",
+            "the ACL of {} was changed by the server or another client after it was written",
             listed(&differing, NAMED_MAX)
         ));
     }

@@ -140,9 +140,11 @@ async fn verify_edit(
             End::with(Outcome::Applied)
         }
         Ok(false) => End::with(Outcome::Failed(
-            Failure::new("the lock or the session was lost, and the edit was not applied, or only in part")
-                .with_code(Code::SESSION_LOST)
-                .with_remedy(Retry::ForTheRest),
+            Failure::new(
+                "the lock or the session was lost, and the edit was applied only partially or not at all",
+            )
+            .with_code(Code::SESSION_LOST)
+            .with_remedy(Retry::ForTheRest),
         )),
         Err(End::RequestFailed(failure)) => End::with(Outcome::Unknown(failure)),
         Err(end) => end,
@@ -210,7 +212,7 @@ fn superseded(why: &str, receipt: &mut Receipt, progress: &mut Progress<'_>) -> 
     receipt.is_superseded = true;
     End::Failed(
         Failure::new(format!(
-            "{why} while the plan was being applied, and another sync has written since"
+            "{why} while the plan was being applied, and another sync has since written to the cluster"
         ))
         .with_code(Code::SESSION_LOST)
         .with_remedy(Retry::AtOnce),

@@ -157,7 +157,7 @@ fn check_conflict(
         return progress.note_conflict(place, cause);
     }
     if is_probe(&place) {
-        return Err(server_refusal("an ACL of the rules", &cause));
+        return Err(server_refusal("an ACL from the rules", &cause));
     }
     Err(server_refusal(
         &format!("to {action} {}", printable(place.as_str())),

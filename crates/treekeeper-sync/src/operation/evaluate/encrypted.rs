@@ -104,13 +104,13 @@ impl Deployment<'_> {
         })?;
 
         let message = format!(
-            "the file of {path} is encrypted with {program} but matches no [[encrypted]] rule, so its \
-             ciphertext would replace the decrypted data of {replaced}"
+            "the file for {path} is encrypted with {program} but matches no [[encrypted]] rule, so its \
+             ciphertext would replace the decrypted data in {replaced}"
         );
         let failure = Failure::new(printable(&message)).with_code(Code::REPLACES_DECRYPTED);
         Some(
             failure
-                .with_hint("if the file was renamed, correct `files` and `suffix` of its [[encrypted]] rule"),
+                .with_hint("if the file was renamed, correct `files` and `suffix` in its [[encrypted]] rule"),
         )
     }
 

@@ -124,8 +124,8 @@ impl Deployment<'_> {
                 Failure::new(message)
                     .with_code(Code::RUN_TIME_ROOT)
                     .with_hint(format!(
-                        "rename the znode; if this is intended, add it to [roots] in the \
-                         machine configuration: allow = [\"{shown}\"]"
+                        "rename the znode; to manage the znode anyway, add it to [roots] in the machine \
+                         configuration: allow = [\"{shown}\"]"
                     )),
             );
         }

@@ -180,7 +180,8 @@ async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -
         && saved.repository != *ours
     {
         let message = format!(
-            "the plan was made from another repository (root commit {:.12}, this one has {ours:.12})",
+            "the plan was created from another repository (root commit {:.12}; this repository has \
+             {ours:.12})",
             saved.repository
         );
         return Err(End::Failed(

@@ -124,7 +124,7 @@ impl AclPlanner<'_> {
         let has_encrypted = self.desired.is_some_and(|desired| !desired.encrypted.is_empty());
         if has_rules && self.operation.redaction.is_some() {
             self.receipt
-                .warn_once("ACLs are not compared, because a snapshot has none".to_owned());
+                .warn_once("ACLs are not compared, because snapshots do not contain ACLs".to_owned());
         }
 
         // A restore may have to open the ACLs of parents temporarily, to create znodes below them.
@@ -381,7 +381,7 @@ impl AclPlanner<'_> {
         if !named.is_empty() {
             let named = listed(&named, NAMED_MAX);
             self.receipt.warn_once(format!(
-                "the ACL of {named} is not restored: anyone could read decrypted data"
+                "the ACL of {named} is not restored, because it would let anyone read decrypted data"
             ));
         }
         targets

@@ -151,7 +151,7 @@ impl<'a> Deployment<'a> {
                 plan.allowed.push(entry.to_string());
             } else {
                 receipt.note_once([format!(
-                    "the [[allow]] with {entry} has no effect in this sync, which uses it up"
+                    "the [[allow]] with {entry} has no effect in this sync but will count as used"
                 )]);
             }
         }
@@ -226,15 +226,15 @@ impl<'a> Deployment<'a> {
         let kind = entry.allowed.kind();
         let why = match self.why_unused(entry) {
             Some(Unused::Deployed) if !self.options.allow_from_git.contains(&kind) => {
-                format!("is already used, and `allow_from_git` lacks \"{kind}\"")
+                format!("was already used, and `allow_from_git` does not include \"{kind}\"")
             }
             Some(Unused::Deployed) => {
-                "is already used: the deployed commit has it, so add one with a new reason".to_owned()
+                "was already used by the deployed commit; add an entry with a new reason".to_owned()
             }
-            Some(Unused::NoDeployedCommit) => {
-                "does not count, because no deployed commit can be read".to_owned()
+            Some(Unused::NoDeployedCommit) => "is ignored, because no deployed commit can be read".to_owned(),
+            Some(Unused::NotAccepted) => {
+                format!("is not accepted here: `allow_from_git` does not include \"{kind}\"")
             }
-            Some(Unused::NotAccepted) => format!("is not accepted here: `allow_from_git` lacks \"{kind}\""),
             None => "does not cover enough of these deletions".to_owned(),
         };
         format!("the [[allow]] with {entry} {why}")

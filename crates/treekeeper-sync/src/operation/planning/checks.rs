@@ -234,8 +234,8 @@ impl Deployment<'_> {
         let paths: Vec<_> = unexpected.iter().map(|path| printable(path.as_str())).collect();
         if !paths.is_empty() {
             receipt.warn_once(format!(
-                "the one-line value of {} gains a final newline, which the application may take literally; \
-                 if an editor added it, save the file without it",
+                "the one-line value of {} gains a final newline, which the application may treat as data; \
+                 remove the newline if an editor added it",
                 listed(&paths, NAMED_MAX)
             ));
         }
@@ -260,7 +260,7 @@ impl Deployment<'_> {
             && self.cluster.current().as_ref() != Some(commit)
         {
             receipt.warn_once(format!(
-                "{commit:.12} is accepted because its id was named, although {why}"
+                "{commit:.12} is accepted because its id was specified, although {why}"
             ));
         }
     }
@@ -275,7 +275,7 @@ impl Deployment<'_> {
         let changes = self.recurrences.iter().flat_map(|recurrence| &recurrence.changes);
         changes
             .map(|change| {
-                format!("this commit brings back {change}, which is part of a deployment that failed here")
+                format!("this commit reintroduces {change}, which is part of a deployment that failed here")
             })
             .collect()
     }

@@ -283,7 +283,7 @@ impl Deployment<'_> {
         for BrokenConfigset { configset, users, .. } in kept {
             let path = printable(configset.as_str());
             receipt.warn_once(format!(
-                "the rollback keeps {path}, which its commit lacks, because {users}"
+                "the rollback keeps {path}, which is not in the target commit, because {users}"
             ));
         }
         true

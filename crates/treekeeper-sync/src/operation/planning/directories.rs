@@ -86,8 +86,8 @@ impl Deployment<'_> {
         for (root, encrypted) in deployed.encrypted.iter() {
             if encrypted.plaintext.fault().is_some() && self.desired.has_removed_file(deployed, root) {
                 receipt.warn_once(format!(
-                    "the removed file {} cannot be decrypted here; a sync that can decrypt it deletes its \
-                     znodes at {}",
+                    "the removed file {} cannot be decrypted here; a sync that can decrypt the file will \
+                     delete its znodes at {}",
                     printable(&encrypted.file),
                     printable(root.as_str())
                 ));

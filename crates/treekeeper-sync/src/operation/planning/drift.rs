@@ -110,7 +110,7 @@ impl Deployment<'_> {
         let paths: Vec<_> = plan.unread.iter().map(|it| printable(it.as_str())).collect();
         if !paths.is_empty() && self.options.mode == Mode::Plan {
             let named = listed(&paths, NAMED_MAX);
-            receipt.warn_once(format!("{named} cannot be read, and is not checked for drift"));
+            receipt.warn_once(format!("{named} cannot be read and is not checked for drift"));
         }
     }
 
@@ -137,11 +137,14 @@ impl Deployment<'_> {
 
         let warning = match (guard, &held.unknown) {
             (Some(guard), _) if self.earlier_trees().is_empty() => format!(
-                "{guard} does not apply, since this commit cannot be compared with the deployed \
+                "{guard} does not apply, because this commit cannot be compared with the deployed commit \
                  {deployed:.12}: any drift is overwritten"
             ),
             (_, Some(why)) => {
-                format!("self-healing counts as paused everywhere, so only the commit's changes apply: {why}")
+                format!(
+                    "self-healing is treated as paused everywhere, so only the commit's changes are applied: \
+                     {why}"
+                )
             }
             (_, None) => return,
         };

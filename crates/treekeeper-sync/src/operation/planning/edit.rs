@@ -69,9 +69,12 @@ fn missing(path: &ZnodePath) -> Failure {
 
 /// Applications read the text as it is: with a property beside it, it would be one value of a JSON object.
 fn not_properties(path: &ZnodePath) -> Failure {
-    Failure::new(format!("{} holds text, not properties", printable(path.as_str())))
-        .with_code(Code::NOT_PROPERTIES)
-        .with_remedy(Fix::SetAsText)
+    Failure::new(format!(
+        "{} contains text, not properties",
+        printable(path.as_str())
+    ))
+    .with_code(Code::NOT_PROPERTIES)
+    .with_remedy(Fix::SetAsText)
 }
 
 /// Returns the plan that changes these properties of one node, the root included, and nothing else.

@@ -87,7 +87,7 @@ fn of_mixed_lists(plan: &Plan, desired: &DesiredTree, live: &LiveTree) -> Option
     }
     let lists = listed(&mixed, NAMED_REVIEW_MAX);
     Some(format!(
-        "the changed list {lists} has ignored members, which keep their index: check that no item \
-         gets another's, such as its password"
+        "the changed list {lists} has ignored members, which keep their index: check that each member, such \
+         as a password, still belongs to the correct item"
     ))
 }

@@ -60,7 +60,7 @@ impl Deployment<'_> {
         if let more @ 1.. = warnings.len().saturating_sub(NAMED_REVIEW_MAX) {
             warnings.truncate(NAMED_REVIEW_MAX);
             warnings.push(format!(
-                "[ownership] keeps more edits from being applied: {more} are not shown"
+                "further edits are not applied because of [ownership] ({more} not shown)"
             ));
         }
         for warning in warnings {

@@ -99,8 +99,8 @@ pub fn warn_of_unknown_ownership(restore: &Restore, plan: &Plan, receipt: &mut R
         && !plan.changes.is_empty()
     {
         receipt.warn_once(format!(
-            "the deployed commit cannot be read from git, so any keys of [ownership.json] are \
-             restored too: {why}"
+            "the deployed commit cannot be read from git, so any keys listed in [ownership.json] are also \
+             restored: {why}"
         ));
     }
 }

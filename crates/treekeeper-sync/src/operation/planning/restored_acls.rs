@@ -111,7 +111,7 @@ pub fn keep_secrets_closed(acls: &mut AclPlan, secret: &SecretPaths, receipt: &m
     };
     for change in acls.changes.extract_if(.., opens) {
         receipt.warn_once(format!(
-            "the ACL of {} is not restored: more clients could read decrypted data",
+            "the ACL of {} is not restored, because it would let more clients read decrypted data",
             printable(change.path.as_str())
         ));
     }
@@ -123,9 +123,9 @@ pub fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt
     let masked = created.filter(|path| acls.get(path).is_some_and(Acl::is_masked));
     let masked: Vec<_> = masked.map(|path| printable(path.as_str())).collect();
     let warning = format!(
-        "the `digest` entries in the ACL of {} cannot be restored, since ZooKeeper hid their hashes from \
-         treekeeper; add them again with `setAcl`, which treekeeper's identity may call until then, or \
-         anyone if it has none",
+        "the `digest` entries in the ACL of {} cannot be restored because ZooKeeper masked their hashes; \
+         authenticate as treekeeper and add the entries again with `setAcl` (if treekeeper has no identity, \
+         any client can change the ACL until then)",
         listed(&masked, NAMED_MAX)
     );
     if !masked.is_empty() {

@@ -145,7 +145,7 @@ pub fn warn_of_removed_objects(plan: &Plan, receipt: &mut Receipt) {
             listed(&keys.left_removed, NAMED_MAX)
         };
         let warning =
-            format!("{named} of {path} was removed in ZooKeeper, and the rollback leaves it removed");
+            format!("{named} in {path} was removed in ZooKeeper and is not restored by the rollback");
         receipt.warn_once(printable(&warning).into_owned());
     }
 }

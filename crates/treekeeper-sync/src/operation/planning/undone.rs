@@ -161,7 +161,7 @@ impl Deployment<'_> {
         if !tops.is_empty() {
             let tops = listed(&tops, NAMED_REVIEW_MAX);
             receipt.warn_once(format!(
-                "the rollback does not remove what later commits added at {tops}"
+                "the rollback does not remove the data that later commits added at {tops}"
             ));
         }
     }

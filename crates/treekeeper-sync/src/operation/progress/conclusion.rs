@@ -82,7 +82,7 @@ impl Progress<'_> {
     /// Returns the end of an operation whose writes ZooKeeper denies.
     pub fn denied(&self, denied: &[Denial]) -> End {
         let actions = match denied {
-            [] => "writing a znode of the plan, the version or treekeeper's state".to_owned(),
+            [] => "writing a znode in the plan, the cluster version or treekeeper's state".to_owned(),
             known => denial::list(known),
         };
         let nothing = if self.batches.is_none() {
@@ -122,7 +122,7 @@ impl Progress<'_> {
         receipt.applied_part = self.batches;
         let (step, steps) = self.batches?;
         let marked = match self.operation.goal {
-            Goal::Sync => ", which is marked as incomplete",
+            Goal::Sync => ", and the sync is marked as incomplete",
             Goal::Edit(_) => "",
         };
         Some(format!("{step} of {steps} batches were applied{marked}"))

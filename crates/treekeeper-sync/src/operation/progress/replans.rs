@@ -48,8 +48,8 @@ impl Progress<'_> {
         let shown = treekeeper_model::printable(place).into_owned();
         Err(End::Failed(
             Failure::new(format!(
-                "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \
-                 last one at {shown}"
+                "other clients kept changing the tree: {REPLANS_MAX} plans had conflicts, most recently at \
+                 {shown}"
             ))
             .with_code(Code::PLAN_STALE)
             .with_remedy(Retry::AfterStoppingOtherWriter),

@@ -29,7 +29,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
     let bytes = cluster.hosts_node.as_ref().map_or(0, |node| node.bytes);
     if bytes > OWN_NODE_BYTES_MAX {
         let message = format!(
-            "{} has {bytes} bytes; the limit is {OWN_NODE_BYTES_MAX}",
+            "{} is {bytes} bytes; the limit is {OWN_NODE_BYTES_MAX}",
             cluster.hosts_path
         );
         let failure = Failure::new(message).with_code(Code::HOSTS_TOO_LONG);
@@ -62,7 +62,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
 pub fn reserved_for_hosts(cluster: &ClusterReading) -> Failure {
     let hosts = &cluster.hosts_path;
     Failure::new(format!(
-        "{hosts} is the hosts znode, and cannot be defined in a tree file"
+        "{hosts} is the hosts znode and cannot be defined in a tree file"
     ))
     .with_code(Code::RESERVED)
 }

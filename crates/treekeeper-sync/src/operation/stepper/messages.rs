@@ -127,7 +127,7 @@ impl Request {
             Request::AcquireLock(..) => "take the lock",
             Request::Observe(_) => "observe",
             Request::ReadCollections(_) => "read Solr's collections",
-            Request::ReadIndexes(_) | Request::ReadBaseline(_) => "ask Solr",
+            Request::ReadIndexes(_) | Request::ReadBaseline(_) => "query Solr",
             Request::Survey(_) => "survey",
             Request::ReadAcls(_) => "read ACLs",
             Request::Approve(_) => "run before_sync commands",

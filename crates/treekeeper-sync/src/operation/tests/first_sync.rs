@@ -17,11 +17,11 @@ fn world() -> World {
 fn first_sync_refuses_to_delete_znodes_that_are_not_in_git() {
     insta::assert_snapshot!(world().sync(), @"
     read fetch relate files read lock read observe files release
-    refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
+    refused: /a was never synced by treekeeper and contains 1 znode and 1 property that are not in git
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.mode = Mode::Plan), @"
     read fetch relate files read observe files read
-    planned, would be refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
+    planned, would be refused: /a was never synced by treekeeper and contains 1 znode and 1 property that are not in git
     ");
 }
 

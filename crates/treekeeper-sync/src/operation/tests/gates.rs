@@ -51,7 +51,7 @@ fn successful_sync_runs_every_step_in_order() {
 fn all_stop_refuses_a_sync_before_the_fetch() {
     insta::assert_snapshot!(first(at("null")).sync(), @"
     read
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -60,7 +60,7 @@ fn all_stop_refuses_a_sync_before_the_fetch() {
 fn all_stop_detected_under_the_lock_refuses_the_sync() {
     insta::assert_snapshot!(inside(at("null")).sync(), @"
     read fetch relate files read lock read release
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -78,7 +78,7 @@ fn force_overrides_an_existing_stop() {
 fn force_does_not_override_a_stop_raised_during_the_sync() {
     insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read release
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
     let mut later = at("null");
@@ -86,7 +86,7 @@ fn force_does_not_override_a_stop_raised_during_the_sync() {
     let world = first(at("null")).reading(at("null")).reading(later);
     insta::assert_snapshot!(world.sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read release
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     CRITICAL ALL STOP, cluster version is None
     ");
@@ -234,7 +234,7 @@ fn every_blocker_is_reported_at_once() {
     };
     insta::assert_snapshot!(world.sync(), @"
     read fetch relate fetch relate files read
-    refused: host web has not converged (older -> OLD); this tree was deployed from another repository (root commit OLD, this one has ROOT); earlier syncs of this tree took the kazoo lock, but this one would take the zktools lock; the cluster is pinned at OLD by jim@host since then
+    refused: host web has not converged (older -> OLD); this tree was deployed from another repository (root commit OLD; this repository has ROOT); earlier syncs of this tree used the kazoo lock, but this sync would use the zktools lock; the cluster is pinned at OLD by jim@host since then
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
 }
@@ -351,7 +351,7 @@ fn sync_fails_when_another_client_holds_the_lock() {
     };
     insta::assert_snapshot!(world.sync(), @"
     read fetch relate files read lock
-    lock held: the lock was held until just now
+    lock held: the lock was held by another client (now released)
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     ");
 }
@@ -372,7 +372,7 @@ fn plan_is_computed_even_when_a_gate_would_refuse_the_sync() {
     };
     insta::assert_snapshot!(first(reading).sync_with(|options, _| options.mode = Mode::Plan), @"
     read fetch relate files read observe files read
-    planned, would be refused: the cluster is stopped, by a host or by hand
+    planned, would be refused: the cluster is stopped (by a host or a manual edit)
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.mode = Mode::Plan), @"
     read fetch relate files read observe files read
@@ -394,7 +394,7 @@ fn batched_sync_checks_acls_before_writing() {
     insta::assert_snapshot!(world().sync_with(small), @"
     read fetch relate files read lock read observe files access release
     failed: ZooKeeper denies creating in /a; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     insta::assert_snapshot!(World { denied: Vec::new(), ..world() }.sync_with(small), @"
     read fetch relate files read lock read observe files access commit
@@ -414,8 +414,8 @@ fn deleted_state_znodes_are_recreated_a_bounded_number_of_times() {
     ");
     insta::assert_snapshot!(inside(gone).sync(), @"
     read fetch relate files read lock read prepare read prepare read prepare read prepare read prepare read release
-    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /treekeeper
-    hint: find the client that writes there, then run the same command again
+    failed: other clients kept changing the tree: 5 plans had conflicts, most recently at /treekeeper
+    hint: find the client that writes to that znode, then run the same command again
     ");
 }
 
@@ -427,17 +427,17 @@ fn edit_is_gated_only_by_the_stop_and_the_lock() {
     ");
     insta::assert_snapshot!(first(at("null")).edit(), @"
     read
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
     insta::assert_snapshot!(World::new().reading(at("null")).edit(), @"
     read lock read release
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
     insta::assert_snapshot!(World { live: live(&[]), ..World::new() }.edit(), @"
     read lock read observe release
     failed: there is no znode /a
-    hint: create it first, or correct the path
+    hint: create the znode first, or correct the path
     ");
 }

@@ -76,8 +76,8 @@ fn repeated_conflicts_fail_after_five_retries_and_report_the_path() {
     let conflicts = (0..6).map(|_| rejected(0, 3, OpFault::NoNode));
     insta::assert_snapshot!(World::new().answers(conflicts).sync(), @"
     read fetch relate files read lock read observe files commit read observe commit read observe commit read observe commit read observe commit read observe commit release
-    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /a
-    hint: find the client that writes there, then run the same command again
+    failed: other clients kept changing the tree: 5 plans had conflicts, most recently at /a
+    hint: find the client that writes to that znode, then run the same command again
     ");
 }
 
@@ -143,12 +143,12 @@ fn acl_denial_reports_the_denied_operations() {
     insta::assert_snapshot!(world.answers([rejected(0, 3, OpFault::NoAuth)]).sync(), @"
     read fetch relate files read lock read observe files commit access release
     failed: ZooKeeper denies setting /a; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     insta::assert_snapshot!(World::new().answers([rejected(0, 1, OpFault::NoAuth)]).sync(), @"
     read fetch relate files read lock read observe files commit release
     failed: ZooKeeper denies writing /hosts; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -198,8 +198,8 @@ fn applied_batches_are_counted_from_the_state_after_a_lost_reply() {
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, half())])), @"
     read fetch relate files read lock read observe files access commit barrier
-    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper lock show` shows the lock holder; run `treekeeper sync` to repair the tree
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, whole())])), @"
     read fetch relate files read lock read observe files access commit barrier
@@ -212,8 +212,8 @@ fn all_stop_is_detected_after_a_lost_reply() {
     let stopped = cluster("{\"version\":null}", applying(SYNC, 1, 2));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, stopped)])), @"
     read fetch relate files read lock read observe files access commit barrier release
-    refused: the cluster is stopped, by a host or by hand
-    warning: 1 of 2 batches were applied, which is marked as incomplete
+    refused: the cluster is stopped (by a host or a manual edit)
+    warning: 1 of 2 batches were applied, and the sync is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -227,26 +227,26 @@ fn applied_batches_are_reported_for_every_kind_of_failure() {
     let after_one = |operation, cause| two_batches(world().answers([rejected(2, operation, cause)]));
     insta::assert_snapshot!(after_one(0, OpFault::NoNode), @"
     read fetch relate files read lock read observe files access commit
-    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper lock show` shows the lock holder; run `treekeeper sync` to repair the tree
     ");
     insta::assert_snapshot!(after_one(3, OpFault::Other("odd".to_owned())), @"
     read fetch relate files read lock read observe files access commit release
-    failed: the server refused to write /a: odd; 1 of 2 batches were applied, which is marked as incomplete
-    hint: `treekeeper doctor` checks the server; run `treekeeper sync` to repair it
+    failed: the server refused to write /a: odd; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper doctor` checks the server; run `treekeeper sync` to repair the tree
     ");
     insta::assert_snapshot!(after_one(3, OpFault::NoAuth), @"
     read fetch relate files read lock read observe files access commit release
-    failed: ZooKeeper denies writing /a; 1 of 2 batches were applied, which is marked as incomplete
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]; run `treekeeper sync` to repair it
+    failed: ZooKeeper denies writing /a; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]; run `treekeeper sync` to repair the tree
     ");
     // Refused in the second transaction, and then at the first of each new plan.
     let answers = std::iter::once(rejected(2, 3, OpFault::BadVersion))
         .chain((0..5).map(|_| rejected(0, 1, OpFault::BadVersion)));
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe access commit read observe access commit read observe access commit read observe access commit read observe access commit release
-    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /hosts; 1 of 2 batches were applied, which is marked as incomplete
-    hint: find the client that writes there, then run the same command again; run `treekeeper sync` to repair it
+    failed: other clients kept changing the tree: 5 plans had conflicts, most recently at /hosts; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: find the client that writes to that znode, then run the same command again; run `treekeeper sync` to repair the tree
     ");
     // The lock is lost while the rest is one transaction.
     let answers = [
@@ -255,8 +255,8 @@ fn applied_batches_are_reported_for_every_kind_of_failure() {
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe access commit
-    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper lock show` shows the lock holder; run `treekeeper sync` to repair the tree
     ");
     // The session is lost while the rest is planned.
     let observed = ("observe", Answer::Observed(Box::new(World::new().live)));
@@ -267,8 +267,8 @@ fn applied_batches_are_reported_for_every_kind_of_failure() {
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe
-    failed: the session was lost; 1 of 2 batches were applied, which is marked as incomplete
-    hint: run `treekeeper sync` to repair it
+    failed: the session was lost; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: run `treekeeper sync` to repair the tree
     ");
 }
 
@@ -287,12 +287,12 @@ fn batches_continue_only_while_the_marker_is_intact() {
     ");
     insta::assert_snapshot!(run(cluster("{\"version\":\"by hand\"}", applying(SYNC, 1, 2))), @"
     read fetch relate files read lock read observe files access commit read release
-    failed: another client changed the version or the state while the batches were being applied; 1 of 2 batches were applied, which is marked as incomplete
-    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
+    failed: another client changed the cluster version or state while the batches were being applied; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair the tree
     ");
     let theirs = run(cluster("{\"version\":false}", applying("theirs", 1, 2)));
     assert!(
-        theirs.contains("another client changed the version or the state"),
+        theirs.contains("another client changed the cluster version or state"),
         "{theirs}"
     );
     let gone = run(ClusterReading {
@@ -300,13 +300,13 @@ fn batches_continue_only_while_the_marker_is_intact() {
         ..half()
     });
     assert!(
-        gone.contains("another client changed the version or the state"),
+        gone.contains("another client changed the cluster version or state"),
         "{gone}"
     );
     insta::assert_snapshot!(run(cluster("{\"version\":null}", applying(SYNC, 1, 2))), @"
     read fetch relate files read lock read observe files access commit read release
-    refused: the cluster is stopped, by a host or by hand
-    warning: 1 of 2 batches were applied, which is marked as incomplete
+    refused: the cluster is stopped (by a host or a manual edit)
+    warning: 1 of 2 batches were applied, and the sync is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -321,8 +321,8 @@ fn a_lost_session_is_reopened() {
     ");
     insta::assert_snapshot!(run(reopened(half())), @"
     read fetch relate files read lock read observe files access commit barrier reopen
-    failed: the session was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
-    hint: run `treekeeper sync` to repair it
+    failed: the session was lost while the plan was being applied; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: run `treekeeper sync` to repair the tree
     ");
     insta::assert_snapshot!(run(reopened(before())), @"
     read fetch relate files read lock read observe files access commit barrier reopen
@@ -359,8 +359,8 @@ fn lost_edit_reply_is_resolved_by_rereading_the_tree() {
     ");
     insta::assert_snapshot!(run(held(false), live(&[("/a", "{\"v\":1}")])).edit(), @"
     read lock read observe commit barrier observe
-    failed: the lock or the session was lost, and the edit was not applied, or only in part
-    hint: run the same command again: it writes only the remaining changes
+    failed: the lock or the session was lost, and the edit was applied only partially or not at all
+    hint: run the same command again to write the remaining changes
     ");
     insta::assert_snapshot!(run(held(true), done.clone()).edit(), @"
     read lock read observe commit barrier observe release
@@ -437,8 +437,8 @@ fn interrupted_sync_releases_the_lock_and_reports_its_progress() {
     let halted = CommitAnswer::Halted { transactions: 2 };
     insta::assert_snapshot!(two_batches(World::new().answers([("commit", Answer::Commit(halted))])), @"
     read fetch relate files read lock read observe files access commit release
-    failed: interrupted; 1 of 2 batches were applied, which is marked as incomplete
-    hint: run `treekeeper sync` to repair it
+    failed: interrupted; 1 of 2 batches were applied, and the sync is marked as incomplete
+    hint: run `treekeeper sync` to repair the tree
     ");
     insta::assert_snapshot!(World::new().answers([lost(), interrupted("barrier"), interrupted("reopen")]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen

@@ -23,7 +23,7 @@ fn from(path: &'static str) -> impl FnOnce(&mut SyncOptions, &mut Context) {
 fn changed_path_or_overlay_mode_is_refused_before_the_lock_is_taken() {
     insta::assert_snapshot!(production(OLD).sync_with(from("staging")), @"
     read fetch relate files read
-    refused: earlier syncs of this tree read the files in production, but this one would read the files in staging
+    refused: earlier syncs of this tree read the files in production, but this sync would read the files in staging
     ");
     let replace = |options: &mut SyncOptions, _: &mut Context| {
         options.path = "production".to_owned();
@@ -31,7 +31,7 @@ fn changed_path_or_overlay_mode_is_refused_before_the_lock_is_taken() {
     };
     insta::assert_snapshot!(production(OLD).sync_with(replace), @"
     read fetch relate files read
-    refused: earlier syncs of this tree read overlays as `merge`, but this one would read overlays as `replace`
+    refused: earlier syncs of this tree read overlays as `merge`, but this sync would read overlays as `replace`
     ");
     insta::assert_snapshot!(production(OLD).sync_with(from("./production/")), @"
     read fetch relate files read lock read observe files commit
@@ -47,7 +47,7 @@ fn deployed_commit_with_a_different_path_is_not_in_sync() {
     ");
     insta::assert_snapshot!(production(NEW).sync_with(from("staging")), @"
     read fetch files read
-    refused: earlier syncs of this tree read the files in production, but this one would read the files in staging
+    refused: earlier syncs of this tree read the files in production, but this sync would read the files in staging
     ");
 }
 

@@ -207,6 +207,6 @@ fn invalid_protect_glob_in_the_state_fails_the_sync() {
     insta::assert_snapshot!(world.sync(), @r#"
     read
     failed: cannot read /treekeeper/state: "a" in `protected` is not a valid glob
-    hint: if a manual edit damaged it, correct the glob there
+    hint: if a manual edit damaged the state znode, correct the invalid glob
     "#);
 }

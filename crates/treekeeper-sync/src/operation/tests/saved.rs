@@ -86,9 +86,9 @@ fn changed_znode_makes_a_saved_plan_stale_under_the_lock() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files release
-    stale: the plan is stale: the cluster has changed since it was created
+    stale: the plan is stale: the cluster changed after the plan was created
     - /a/b: expected nothing to do, found data version 7 of a znode that the files do not define
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out FILE` (no flag overrides this check)
     ");
 }
 
@@ -100,9 +100,9 @@ fn changed_hosts_version_makes_a_plan_stale_without_taking_the_lock() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read observe files
-    stale: the plan is stale: the cluster has changed since it was created
-    - /hosts: expected version OLD at data version 3, found version another at data version 3
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
+    stale: the plan is stale: the cluster changed after the plan was created
+    - /hosts: expected cluster version OLD at data version 3, found cluster version another at data version 3
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out FILE` (no flag overrides this check)
     ");
 }
 
@@ -118,9 +118,9 @@ fn already_applied_plan_is_reported_as_stale() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read observe
-    stale: the plan has already been applied: the cluster is at its commit, and the tree matches
-    - /hosts: expected version OLD at data version 3, found version NEW at data version 3
-    - /a: expected data to be changed, found no change: healing is paused here, or this release or configuration reads the commit differently
+    stale: the plan has already been applied: the cluster is at the plan's commit, and the tree matches
+    - /hosts: expected cluster version OLD at data version 3, found cluster version NEW at data version 3
+    - /a: expected data to be changed, found no change: self-healing is paused here, or this release or configuration reads the commit differently
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
 }
@@ -130,9 +130,9 @@ fn write_conflict_makes_a_saved_plan_stale_instead_of_replanning() {
     let world = World::new().answers([rejected(0, 3, OpFault::NotEmpty)]);
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files commit read observe release
-    stale: the plan is stale: the cluster has changed since it was created
+    stale: the plan is stale: the cluster changed after the plan was created
     - /a: expected no concurrent write while the plan is applied, found a concurrent write: the znode has children
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out FILE` (no flag overrides this check)
     ");
 }
 
@@ -154,7 +154,7 @@ fn apply_has_the_same_gates_as_sync() {
     };
     insta::assert_snapshot!(apply_with(stopped(), stopped(), |_, _| {}), @"
     read
-    refused: the cluster is stopped, by a host or by hand
+    refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
     insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.overrides.force = true), @"
@@ -195,7 +195,7 @@ fn plan_from_a_different_repository_is_rejected() {
     };
     insta::assert_snapshot!(apply(World::new().answers([("fetch", other)])), @"
     read fetch
-    failed: the plan was made from another repository (root commit ROOT, this one has OLD)
-    hint: pass the plan's repository with `--url`, or create a plan from this one with `treekeeper plan --out FILE`
+    failed: the plan was created from another repository (root commit ROOT; this repository has OLD)
+    hint: pass the plan's repository with `--url`, or create a plan from this repository with `treekeeper plan --out FILE`
     ");
 }

@@ -153,27 +153,27 @@ fn server_check_reports_the_rejected_operation_and_its_path() {
         format!("the server{end}")
     };
     insta::assert_snapshot!(reported(OpFault::NotEmpty), @"
-    the server would refuse it: deleting /a/z: the znode has children
-    hint: the znode was written after the tree was read: run the same command again
+    the server would refuse the plan: deleting /a/z: the znode has children
+    hint: the znode was modified after the tree was read; run the same command again
     not-empty
     ");
     insta::assert_snapshot!(reported(OpFault::NoAuth), @"
-    the server would refuse it: ZooKeeper denies deleting in /a
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    the server would refuse the plan: ZooKeeper denies deleting in /a
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     no-auth
     ");
     insta::assert_snapshot!(reported(OpFault::Quota), @"
-    the server would refuse it: deleting /a/z: a quota would be exceeded
+    the server would refuse the plan: deleting /a/z: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     quota
     ");
     insta::assert_snapshot!(reported(OpFault::InvalidAcl), @"
-    the server would refuse it: deleting /a/z: the server rejects the ACL
+    the server would refuse the plan: deleting /a/z: the ACL is invalid
     hint: check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes or ids
     invalid-acl
     ");
     insta::assert_snapshot!(reported(OpFault::Other("it has a headache".to_owned())), @"
-    the server would refuse it: deleting /a/z: it has a headache
+    the server would refuse the plan: deleting /a/z: it has a headache
     hint: `treekeeper doctor` checks the server
     other
     ");
@@ -181,8 +181,8 @@ fn server_check_reports_the_rejected_operation_and_its_path() {
     let world = three_kinds().answers([("check", Answer::ServerChecked(unprepared))]);
     let reported = check_on_server(world, |_, _| {});
     insta::assert_snapshot!(reported.split_once("the server").unwrap().1, @"
-     would refuse it: creating /treekeeper: the ACL denies it
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+     would refuse the plan: creating /treekeeper: permission denied by the ACL
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     no-auth
     ");
 }

@@ -9,19 +9,19 @@ fn batches_overwritten_by_another_sync_are_not_reported_as_unwritten() {
     let theirs = || cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, theirs())])), @"
     read fetch relate files read lock read observe files access commit barrier
-    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has since written to the cluster
     hint: run the same command again
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, theirs())])), @"
     read fetch relate files read lock read observe files access commit barrier release
-    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has since written to the cluster
     hint: run the same command again
     ");
     insta::assert_snapshot!(
         two_batches(World::new().answers([lost(), session_lost("barrier"), reopened(theirs())])),
         @"
     read fetch relate files read lock read observe files access commit barrier reopen
-    failed: the session was lost while the plan was being applied, and another sync has written since
+    failed: the session was lost while the plan was being applied, and another sync has since written to the cluster
     hint: run the same command again
     "
     );
@@ -47,7 +47,7 @@ fn lost_final_transaction_does_not_report_earlier_batches_as_unwritten() {
     ];
     insta::assert_snapshot!(two_batches(world.answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe commit barrier
-    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has since written to the cluster
     hint: run the same command again
     ");
 }

@@ -135,7 +135,7 @@ pub enum OpFault {
     #[error("the znode has children")]
     NotEmpty,
     /// The ACL denies the operation.
-    #[error("the ACL denies it")]
+    #[error("permission denied by the ACL")]
     NoAuth,
     /// The parent is ephemeral.
     #[error("ephemeral znodes cannot have children")]
@@ -144,10 +144,10 @@ pub enum OpFault {
     #[error("a quota would be exceeded")]
     Quota,
     /// The server does not know a scheme or an id of the ACL.
-    #[error("the server rejects the ACL")]
+    #[error("the ACL is invalid")]
     InvalidAcl,
     /// The write was not sent: a client that cannot read the decrypted data could have replaced the znode first.
-    #[error("the znode cannot be guarded against replacement")]
+    #[error("another client could replace the znode during the write")]
     Unguarded,
     /// Any other error.
     #[error("{0}")]

@@ -46,7 +46,7 @@ impl LockHeld {
 impl fmt::Display for LockHeld {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.holder {
-            None => formatter.write_str("the lock was held until just now")?,
+            None => formatter.write_str("the lock was held by another client (now released)")?,
             Some(holder) => {
                 formatter.write_str("the lock is held by ")?;
                 write_holder(formatter, holder, self.held_for)?;
@@ -73,10 +73,7 @@ fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for
             Span(held_for)
         ),
         None if holder.stat.fault().is_some() => write!(formatter, "{path}, which cannot be read"),
-        None => write!(
-            formatter,
-            "{path}, created manually (not ephemeral, so it will never expire; data {data})"
-        ),
+        None => write!(formatter, "{path} (created manually, never expires, data {data})"),
     }
 }
 
@@ -136,7 +133,7 @@ mod tests {
         CandidateRemedy(AwaitOrBreak("/hosts-lock/a__lock__0000000001"))
         "#);
         insta::assert_snapshot!(said(alice, None, 90_000), @r#"
-        the lock is held by /hosts-lock/a__lock__0000000001, created manually (not ephemeral, so it will never expire; data "{\"by\":\"alice@ops-1\",\"pid\":25339}")
+        the lock is held by /hosts-lock/a__lock__0000000001 (created manually, never expires, data "{\"by\":\"alice@ops-1\",\"pid\":25339}")
         CandidateRemedy(Break("/hosts-lock/a__lock__0000000001"))
         "#);
     }

@@ -42,11 +42,11 @@ impl Refusal {
         let Refusal { action, cause, .. } = self;
         if !self.denied.is_empty() {
             return format!(
-                "the server would refuse it: ZooKeeper denies {}",
+                "the server would refuse the plan: ZooKeeper denies {}",
                 denial::list(&self.denied)
             );
         }
-        format!("the server would refuse it: {action} {path}: {cause}")
+        format!("the server would refuse the plan: {action} {path}: {cause}")
     }
 
     /// Returns the next step.

@@ -54,7 +54,7 @@ pub enum Unsaved {
     Off,
     #[error("the backup was declined")]
     Declined,
-    #[error("the backup exceeds the {0} bytes of [backup] bytes_max")]
+    #[error("the backup exceeds the limit of {0} bytes ([backup] bytes_max)")]
     TooLarge(usize),
     #[error("the backup would evict backup {0}, which is being restored")]
     WouldEvict(u64),

@@ -26,14 +26,10 @@ impl Stale {
     pub fn message(&self) -> String {
         match (self.is_done, self.items.len()) {
             (true, _) => {
-                "the plan has already been applied: the cluster is at its commit, and the tree \
-                 matches"
+                "the plan has already been applied: the cluster is at the plan's commit, and the tree matches"
             }
-            (_, 1) => "the plan is stale: the cluster has changed since it was created",
-            _ => {
-                "the plan is stale: the cluster has changed in several places since it was \
-                 created"
-            }
+            (_, 1) => "the plan is stale: the cluster changed after the plan was created",
+            _ => "the plan is stale: the cluster changed in several places after the plan was created",
         }
         .to_owned()
     }

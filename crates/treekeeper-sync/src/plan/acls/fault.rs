@@ -14,7 +14,7 @@ pub enum AclFault {
     )]
     UnknownPrincipal(String),
     #[error(
-        "an [[acl.rule]] names {}, which the commit does not define and `scope` in [acl] does not include",
+        "an [[acl.rule]] names {}, which is neither defined by the commit nor included in `scope` in [acl]",
         printable(_0)
     )]
     OutOfScope(String),
@@ -24,17 +24,17 @@ pub enum AclFault {
     Widens(ZnodePath, i32),
     /// An ACL would lock treekeeper out; holds the missing permissions.
     #[error(
-        "the ACL would lock treekeeper out of {}: it would lack the permissions `{}`",
+        "the ACL would lock treekeeper out of {}: the permissions `{}` would be missing",
         printable(_0.as_str()), letters(*_1)
     )]
     LocksOut(ZnodePath, i32),
     #[error(
-        "the ACL of {} cannot be changed: treekeeper lacks the permission `a` there",
+        "the ACL of {} cannot be changed: treekeeper does not have the permission `a` on that znode",
         printable(_0.as_str())
     )]
     NotAdmin(ZnodePath),
     #[error(
-        "the sync would remove {} from `self`, which earlier syncs have granted access",
+        "the sync would remove {} from `self`, revoking access that earlier syncs granted",
         printable(&_0.join(", "))
     )]
     DropsIdentities(Vec<String>),
@@ -46,8 +46,8 @@ pub enum AclFault {
     #[error("decrypted data is not written to {}, because its ACL {}", printable(_0.as_str()), excess(_1))]
     ExceedsRule(ZnodePath, Vec<String>),
     /// A client that cannot read a znode can delete it, and treekeeper cannot prevent that during the write.
-    #[error("decrypted data is not written to {}, because another client could replace that znode \
-             meanwhile", printable(_0.as_str()))]
+    #[error("decrypted data is not written to {}, because another client could replace that znode during the \
+             write", printable(_0.as_str()))]
     Replaceable(ZnodePath),
 }
 

@@ -369,7 +369,7 @@ fn secrets_are_masked_in_every_kind_of_diff() {
     };
     let value = |text: &str| Value::String(Text::from(text));
     let lines = view.change(&Text::from("x"), &value(&old), &value(&new.replace('\n', "\r\n")));
-    let words = "x: a secret in it has changed; line endings differ: LF -> CRLF";
+    let words = "x: a secret in the text changed; line endings differ: LF -> CRLF";
     assert_eq!(lines, [PropertyLine::Changed(words.to_owned())]);
 }
 

@@ -31,7 +31,7 @@ impl PropertyView<'_> {
 
         // Without hashes, lines that differ only in their secrets compare equal.
         if self.secrets.hash(&Value::Null).is_none() && old.secrets != new.secrets {
-            found.content.push("a secret in it has changed".to_owned());
+            found.content.push("a secret in the text changed".to_owned());
         }
         if is_hash {
             found.content = vec!["changed; the snapshot has only a hash of the old text".to_owned()];

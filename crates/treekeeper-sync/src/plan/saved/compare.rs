@@ -144,7 +144,7 @@ impl SavedPlan {
         // only while no batch of the plan has been applied.
         let words = |labels: &[String], version: Option<i32>| {
             let over = match version {
-                Some(version) if remaining == Remaining::Whole => format!(" over ACL version {version}"),
+                Some(version) if remaining == Remaining::Whole => format!(" at ACL version {version}"),
                 _ => String::new(),
             };
             format!("{} to set{over}", labels.join(" "))
@@ -198,8 +198,8 @@ impl SavedPlan {
         {
             return Some(StaleItem::new(
                 parent.as_str(),
-                format!("the znode created by 0x{expected:x}"),
-                format!("one created by 0x{czxid:x}: it was deleted and recreated"),
+                format!("the znode created at zxid 0x{expected:x}"),
+                format!("a znode created at zxid 0x{czxid:x} (deleted and recreated)"),
             ));
         }
 
@@ -255,7 +255,7 @@ impl SavedPlan {
         Some(StaleItem::new(
             change.path().as_str(),
             "the properties that the plan shows",
-            "different properties: the plan was edited, or the names in [secrets] have changed",
+            "different properties: the plan was edited, or the names in [secrets] changed",
         ))
     }
 }
@@ -290,7 +290,7 @@ fn stale(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     let is_recreated = operation.czxid.is_some_and(|czxid| czxid != node.czxid.0);
     let found = if is_recreated {
         format!(
-            "data version {} of one created by 0x{:x}: it was deleted and recreated",
+            "data version {} of a znode created at zxid 0x{:x} (deleted and recreated)",
             node.version.0, node.czxid.0
         )
     } else {
@@ -298,7 +298,7 @@ fn stale(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     };
     let expected = match (operation.version, operation.czxid) {
         (Some(version), Some(czxid)) if is_recreated => {
-            format!("data version {version} of the znode created by 0x{czxid:x}")
+            format!("data version {version} of the znode created at zxid 0x{czxid:x}")
         }
         _ => expected_words(operation),
     };
@@ -319,7 +319,7 @@ fn gone(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
         (true, _) => StaleItem::new(
             &operation.path,
             "data to be changed",
-            "no change: healing is paused here, or this release or configuration reads the commit \
+            "no change: self-healing is paused here, or this release or configuration reads the commit \
              differently",
         ),
         (false, _) => stale(operation, live),
@@ -330,7 +330,7 @@ fn gone(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
 fn added(change: &Change, live: &LiveTree) -> StaleItem {
     let path = change.path().as_str();
     let found = match (change, at(path, live)) {
-        (Change::Create { .. }, _) | (_, None) => "no znode: it would have to be created".to_owned(),
+        (Change::Create { .. }, _) | (_, None) => "a missing znode that must be created".to_owned(),
         (Change::Set { .. }, Some(node)) => {
             format!(
                 "data version {}, with data that differs from the files",
@@ -350,7 +350,10 @@ fn added(change: &Change, live: &LiveTree) -> StaleItem {
 fn hosts_words(hosts: &Option<HostsBase>) -> String {
     match hosts {
         None => "no znode".to_owned(),
-        Some(hosts) => format!("version {} at data version {}", hosts.version, hosts.data_version),
+        Some(hosts) => format!(
+            "cluster version {} at data version {}",
+            hosts.version, hosts.data_version
+        ),
     }
 }
 
@@ -358,7 +361,7 @@ fn state_words(state: &Option<StateBase>, with_creation: bool) -> String {
     match state {
         None => "no znode".to_owned(),
         Some(state) if with_creation => format!(
-            "data version {} of the znode created by 0x{:x}",
+            "data version {} of the znode created at zxid 0x{:x}",
             state.data_version, state.czxid
         ),
         Some(state) => format!("data version {}", state.data_version),

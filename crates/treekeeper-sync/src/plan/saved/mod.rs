@@ -179,12 +179,12 @@ pub struct SavedPlan {
 /// Why a file is not a plan that can be applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SavedFault {
-    #[error("it is not a saved plan ({0})")]
+    #[error("the file is not a saved plan ({0})")]
     NotAPlan(String),
-    #[error("its schema is {found}, but this release reads {SCHEMA}")]
+    #[error("unsupported schema version {found} (this release supports {SCHEMA})")]
     Schema { found: u64 },
     /// The file was edited or truncated.
-    #[error("its digest does not match its content: it was edited or damaged")]
+    #[error("the digest does not match the content: the file was edited or damaged")]
     Digest,
 }
 
@@ -273,7 +273,7 @@ impl SavedPlan {
         let head: Head = serde_json::from_str(text).map_err(not_a_plan)?;
         if head.kind != KIND {
             return Err(SavedFault::NotAPlan(format!(
-                "its kind is `{}`",
+                "the kind field is `{}`",
                 printable(&head.kind.chars().take(40).collect::<String>())
             )));
         }

@@ -100,14 +100,14 @@ fn takeover_losses_are_listed_only_for_never_synced_roots() {
             .map(|found| [vec![found.to_string()], found.details()].concat().join("\n  "))
     };
     insta::assert_snapshot!(text(&["b"]).unwrap(), @"
-    /a and 1 more were never synced by treekeeper, and contain 2 znodes and 2 properties that are not in git
+    /a and 1 more were never synced by treekeeper and contain 2 znodes and 2 properties that are not in git
       owner of /a
       string_value of /c
       /a/queue
       /a/queue/1
     ");
     insta::assert_snapshot!(text(&["a", "c"]).unwrap(), @"
-    /b was never synced by treekeeper, and contains 1 znode that is not in git
+    /b was never synced by treekeeper and contains 1 znode that is not in git
       /b/old
     ");
     assert_eq!(text(&["a", "b", "c"]), None);

@@ -133,8 +133,8 @@ fn removed_mount_is_an_orphan_unless_a_managed_root_covers_it() {
         ..DiffOptions::default()
     };
     let none = desired(&[], &[]);
-    insta::assert_snapshot!(text(&diff(&none, &live, &options(&["c/a"], &[]))), @r"
-    ? /c/a is no longer in the files and is kept, 2 znodes
+    insta::assert_snapshot!(text(&diff(&none, &live, &options(&["c/a"], &[]))), @"
+    ? /c/a (2 znodes) is no longer in the files and is kept
     Nothing to change: 0 znodes are in sync.
     ");
     insta::assert_snapshot!(text(&diff(&none, &live, &options(&["c/a"], &["c/a"]))), @r"
@@ -151,8 +151,8 @@ fn removed_mount_is_an_orphan_unless_a_managed_root_covers_it() {
     ");
     // A root of which only a mount is left is never pruned: the mount would go with it.
     let part = mounted(&[("/d", ""), ("/d/x", "")], &["/d/x"], &[]);
-    insta::assert_snapshot!(text(&diff(&part, &live, &options(&["d"], &["d"]))), @r"
-    ? /d is no longer in the files and is kept, 2 znodes (there are mounts below it)
+    insta::assert_snapshot!(text(&diff(&part, &live, &options(&["d"], &["d"]))), @"
+    ? /d (2 znodes) is no longer in the files and is kept (there are mounts below it)
     Nothing to change: 1 znode is in sync.
     ");
 }

@@ -209,28 +209,28 @@ fn invalid_saved_plan_is_rejected_with_a_hint() {
         ),
     };
     insta::assert_snapshot!(said(""), @"
-    it is not a plan written by `plan --out` (line 1, column 0)
+    the file is not a plan written by `plan --out` (line 1, column 0)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said("{\"schema\":1}"), @"
-    it is not a plan written by `plan --out` (line 1, column 12)
+    the file is not a plan written by `plan --out` (line 1, column 12)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said("{\"kind\":\"\u{202e}x\",\"schema\":1}"), @r"
-    it is not a plan written by `plan --out` (its kind is `\u{202e}x`)
+    the file is not a plan written by `plan --out` (the kind field is `\u{202e}x`)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said(&text.replace("\"schema\":1", "\"schema\":2")), @"
-    its schema is 2, but this release reads 1
+    unsupported schema version 2 (this release supports 1)
     hint: create a new plan with this release: `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text[..text.len() / 2]), @r"
-    it is not a plan written by `plan --out` (line 18, column 0)
+    the file is not a plan written by `plan --out` (line 18, column 0)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said(&text.replace("v1", "v2")), @"
-    its digest does not match its content: it was edited or damaged
-    hint: a saved plan can only be applied unmodified; create a new one with `treekeeper plan --out FILE`
+    the digest does not match the content: the file was edited or damaged
+    hint: a saved plan can only be applied unmodified; create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -250,8 +250,8 @@ fn saved_plan_that_misrepresents_its_changes_is_rejected() {
             }
         }
     };
-    insta::assert_snapshot!(misleads("\"n\":2", "\"n\":3"), @"/a: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] have changed");
-    insta::assert_snapshot!(misleads("\"list\":", "\"lists\":"), @"/a/new: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] have changed");
+    insta::assert_snapshot!(misleads("\"n\":2", "\"n\":3"), @"/a: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] changed");
+    insta::assert_snapshot!(misleads("\"list\":", "\"lists\":"), @"/a/new: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] changed");
     for (from, to) in [
         ("\"counts\":", "\"approved\":true,\"counts\":"),
         ("\"action\":", "\"note\":\"harmless\",\"action\":"),
@@ -300,12 +300,12 @@ fn every_kind_of_live_tree_change_is_reported_as_stale() {
     longer.extend(&LIVE[1..]);
     insta::assert_snapshot!(stale(&longer), @"
     /a/0: expected nothing to do, found data version 2 of a znode that the files do not define
-    /a/db: expected data version 2 of the znode created by 0x66, found data version 3 of one created by 0x67: it was deleted and recreated
-    /a/old: expected data version 3 of the znode created by 0x67, found data version 4 of one created by 0x68: it was deleted and recreated
-    /a/old/below: expected data version 4 of the znode created by 0x68, found data version 5 of one created by 0x69: it was deleted and recreated
+    /a/db: expected data version 2 of the znode created at zxid 0x66, found data version 3 of a znode created at zxid 0x67 (deleted and recreated)
+    /a/old: expected data version 3 of the znode created at zxid 0x67, found data version 4 of a znode created at zxid 0x68 (deleted and recreated)
+    /a/old/below: expected data version 4 of the znode created at zxid 0x68, found data version 5 of a znode created at zxid 0x69 (deleted and recreated)
     ");
     insta::assert_snapshot!(stale(&but("/a/old/below", None)), @"/a/old/below: expected data version 4, found no znode");
-    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found no change: healing is paused here, or this release or configuration reads the commit differently");
+    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found no change: self-healing is paused here, or this release or configuration reads the commit differently");
     let mut more = LIVE.to_vec();
     more.extend([("/a/new", ""), ("/a/old/session!", ""), ("/a/third", "")]);
     insta::assert_snapshot!(stale(&more), @"
@@ -363,19 +363,19 @@ fn changed_hosts_or_state_znode_makes_a_plan_stale() {
         found.iter().map(|stale| format!("{stale}\n")).collect()
     };
     insta::assert_snapshot!(reported(&usual(), &cluster(Some(("null", 5)), Some((8, 0x51, 3)))), @"
-    /hosts: expected version v1 at data version 4, found version None at data version 5
+    /hosts: expected cluster version v1 at data version 4, found cluster version None at data version 5
     /treekeeper/state: expected data version 7, found data version 8
     ");
     insta::assert_snapshot!(reported(&usual(), &cluster(None, Some((0, 0x99, 0)))), @"
-    /hosts: expected version v1 at data version 4, found no znode
-    /treekeeper/state: expected data version 7 of the znode created by 0x51, found data version 0 of the znode created by 0x99
+    /hosts: expected cluster version v1 at data version 4, found no znode
+    /treekeeper/state: expected data version 7 of the znode created at zxid 0x51, found data version 0 of the znode created at zxid 0x99
     ");
     insta::assert_snapshot!(reported(&usual(), &cluster(Some(("\"v1\"", 4)), None)), @"/treekeeper/state: expected data version 7, found no znode");
     let never = cluster(None, None);
     let prepared = cluster(Some(("\"initial\"", 0)), Some((0, 0x99, 0)));
     assert_eq!(reported(&never, &prepared), "");
     insta::assert_snapshot!(reported(&never, &cluster(Some(("\"v1\"", 0)), Some((1, 0x99, 1)))), @"
-    /hosts: expected no znode, found version v1 at data version 0
+    /hosts: expected no znode, found cluster version v1 at data version 0
     /treekeeper/state: expected no znode, found data version 1
     ");
     assert_ne!(reported(&prepared, &never), "");

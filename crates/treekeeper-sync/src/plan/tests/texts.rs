@@ -87,7 +87,7 @@ fn plan_lists_creates_and_changes_then_deletes_then_spared_znodes() {
     = /app/services is kept: it contains ephemeral znodes
     = /app/services/web/10.0.0.1:80 is kept: it is ephemeral (session 0xe9)
     = /app/up is kept: it is ephemeral (session 0xea)
-    ? /legacy is no longer in the files and is kept, 2 znodes (--prune-roots deletes it)
+    ? /legacy (2 znodes) is no longer in the files and is kept (--prune-roots deletes it)
     Plan: 1 to create, 3 to change, 3 to delete (1 transaction, 425 bytes).
     ");
 }
@@ -316,7 +316,7 @@ fn prune_deletes_orphans_unless_they_are_in_use() {
     insta::assert_snapshot!(text(&plan), @"
     - /role-locks/web
     = /role-locks is kept: agents are queued for it
-    ? /old is no longer in the files and is kept, 4 znodes (an application has ephemeral znodes there)
+    ? /old (4 znodes) is no longer in the files and is kept (it contains an application's ephemeral znodes)
     Plan: 0 to create, 0 to change, 1 to delete (1 transaction, 49 bytes).
     ");
 }
@@ -366,7 +366,7 @@ fn live_parents_must_exist_and_are_never_modified() {
         + x = 1
     - /a/b/c
     ! /c does not exist, and no file defines it
-    Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 72 bytes). It cannot be applied.
+    Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 72 bytes). The plan cannot be applied.
     ");
     let base = ZnodePath::parse("/no/base").unwrap();
     let plan = diff(
@@ -396,7 +396,7 @@ fn oversized_change_fails_with_its_path_and_the_server_limit() {
         [0..1, 1..2]
     );
     let error = batches(&plan(room + 1), &limits).unwrap_err();
-    insta::assert_snapshot!(error, @"a transaction that writes /a would have 1048576 bytes; the server's limit is 1048575");
+    insta::assert_snapshot!(error, @"a transaction that writes /a would be 1048576 bytes; the server's limit is 1048575");
 }
 
 /// A commit that changes `/a` and adds `/a/new`, over a tree in which others have changed `/a`, `/b` and `/c`.

@@ -114,7 +114,7 @@ impl Analyzer {
         Some(if edited.is_empty() {
             "the index-time analyzer changed".to_owned()
         } else {
-            format!("{} changed, which Solr reads at index time", edited.join(" and "))
+            format!("{} (read at index time) changed", edited.join(" and "))
         })
     }
 

@@ -85,7 +85,7 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
             SchemaChange::new(
                 Effect::Unknown,
                 "uniqueKey",
-                format!("{before} -> {after}, but depends on a ${{property}}"),
+                format!("{before} -> {after}, but the value depends on a ${{property}}"),
             )
         } else {
             SchemaChange::new(Effect::Duplicates, "uniqueKey", format!("{before} -> {after}"))
@@ -286,9 +286,9 @@ fn cause(old: &Field, new: &Field) -> String {
         note = version_note(old, new);
     }
     if narrower(old, new) != old.name {
-        note += &format!(" (it matched {} before)", old.name);
+        note += &format!(" (previously matched {})", old.name);
     } else if old.name != new.name {
-        note += &format!(" (it now matches {})", new.name);
+        note += &format!(" (now matches {})", new.name);
     }
     parts.join(", ") + &note
 }

@@ -231,7 +231,7 @@ impl SchemaCheck {
         };
         Some(
             printable(&format!(
-                "it is unknown whether {collection} already holds {names} with another type: {why}"
+                "it is unknown whether {collection} already contains {names} with a different type: {why}"
             ))
             .into_owned(),
         )

@@ -147,7 +147,7 @@ impl Comparison {
         if !self.needs_indexes() {
             return;
         }
-        let unasked = Index::unknown("Solr was not asked".to_owned());
+        let unasked = Index::unknown("Solr was not queried".to_owned());
         // An unreadable znode may hide another collection that uses the configset.
         let hidden = users
             .unknown
@@ -198,12 +198,15 @@ impl Comparison {
                 (Some(other), Some(wanted)) => Some(SchemaChange::new(
                     Effect::Refuses,
                     name,
-                    format!("added again in another form ({})", other.difference(wanted)),
+                    format!(
+                        "re-added with a different index format ({})",
+                        other.difference(wanted)
+                    ),
                 )),
                 _ if is_ambiguous || wanted.is_none() || forms.contains(&None) => Some(SchemaChange::new(
                     Effect::Unknown,
                     name,
-                    "added again, and the segments do not show its earlier type",
+                    "re-added, and the segments do not record its earlier type",
                 )),
                 _ => None,
             };

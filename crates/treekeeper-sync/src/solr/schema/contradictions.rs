@@ -61,7 +61,7 @@ pub(super) fn of_config<'a>(config: &SolrConfig<'a>, schema: &Schema) -> Vec<Con
                 value,
                 Effect::Contradicts,
                 &word,
-                format!("not {lacking}, but named in {name} of {owner}"),
+                format!("not {lacking} but is referenced by {name} in {owner}"),
             ));
         }
     }
@@ -116,7 +116,7 @@ pub(super) fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<
                     add(
                         Effect::RefusesUpdates,
                         name,
-                        "given a default that its type cannot parse",
+                        "defined with a default that its type cannot parse",
                     );
                 }
             }
@@ -126,7 +126,11 @@ pub(super) fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<
                     .filter_map(|end| element.attribute(end))
                 {
                     if !name.contains('*') && !schema.may_have(name) {
-                        add(Effect::FailsToLoad, name, "not a field, but named in a copyField");
+                        add(
+                            Effect::FailsToLoad,
+                            name,
+                            "not a field, but a copyField references it",
+                        );
                     }
                 }
             }
@@ -138,7 +142,7 @@ pub(super) fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<
                 add(
                     Effect::Contradicts,
                     &element.text,
-                    "the uniqueKey, which a search across shards must read back, but is not stored",
+                    "the uniqueKey and is not stored, but a search across shards must retrieve it",
                 );
             }
             _ => {}

@@ -45,7 +45,7 @@ pub(super) fn between(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
         changes.push(SchemaChange::new(
             Effect::RefusesSeveralValues,
             destination,
-            "single-valued, but copyField can give it several values",
+            "single-valued, but copyField can write multiple values to it",
         ));
     }
     for destination in &(&destinations(new) - &destinations(old)) - &overfilled_now {
@@ -57,7 +57,7 @@ pub(super) fn between(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
             changes.push(SchemaChange::new(
                 Effect::RefusesOwnValues,
                 destination,
-                "single-valued, and now filled by copyField",
+                "single-valued and now populated by copyField",
             ));
         }
     }
@@ -66,7 +66,7 @@ pub(super) fn between(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
             changes.push(SchemaChange::new(
                 Effect::RefusesText,
                 &rule.1,
-                "a number or date, but copyField gives it text",
+                "a number or date, but copyField writes text to it",
             ));
         }
     }

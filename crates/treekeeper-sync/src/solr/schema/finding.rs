@@ -192,12 +192,11 @@ impl Effect {
         // The first four effects depend on the data in the index, so their sentence is completed below.
         let harm = match self {
             Effect::Duplicates => {
-                "Solr could duplicate old documents instead of updating them, and fail to delete them"
-                    .to_owned()
+                "Solr could duplicate old documents on update and fail to delete them".to_owned()
             }
             Effect::RefusesAndFails => format!("Solr would refuse new documents and fail queries on {them}"),
             Effect::Refuses => format!("Solr would refuse new documents with {them}"),
-            Effect::Misreads => "Solr would misread the old values, and return wrong results".to_owned(),
+            Effect::Misreads => "Solr would misread the old values and return wrong results".to_owned(),
             Effect::NeedsReindex | Effect::LacksCopies => {
                 return format!("Searches in {names} can miss old documents until you reindex them");
             }
@@ -205,13 +204,13 @@ impl Effect {
             Effect::BreaksRequests => return format!("Clients of {names} that use {them} would break"),
             Effect::RequiresValue => return format!("{names} would refuse documents without {them}"),
             Effect::RefusesSeveralValues => {
-                return format!("{names} would refuse documents with several values");
+                return format!("{names} would refuse documents with multiple values");
             }
             Effect::RefusesOwnValues => {
                 return format!("{names} would refuse documents that also set {them}");
             }
             Effect::RefusesText => {
-                return format!("{names} would refuse documents whose text does not parse");
+                return format!("{names} would refuse documents whose text cannot be parsed");
             }
             Effect::ErasesValues => {
                 return format!(
@@ -225,7 +224,7 @@ impl Effect {
             Effect::FailsToLoad => return format!("Solr would fail to load {names}"),
             Effect::BreaksSorting => return format!("Sorting and faceting on {them} would fail in {names}"),
             Effect::Contradicts => return format!("Requests to {names} that rely on {them} would fail"),
-            Effect::Unknown => return format!("treekeeper cannot judge the effect on {names}"),
+            Effect::Unknown => return format!("treekeeper cannot determine the effect on {names}"),
         };
 
         let data = match (self, subjects) {
@@ -248,13 +247,13 @@ impl Effect {
         if let Some(why) = possible.values().next() {
             let names = listed(&Vec::from_iter(possible.keys()), FINDING_NAMES_MAX);
             sentences.push(format!(
-                "If {names} {} {data}, {harm}, and the index cannot be checked: {why}",
+                "If {names} {} {data}, {harm}. The index cannot be checked: {why}",
                 hold(possible.len())
             ));
         }
         if sentences.is_empty() {
             return format!(
-                "No committed data in {names} conflicts with this; in an index with older data, {harm}"
+                "No committed data in {names} conflicts with this change; in an index with older data, {harm}"
             );
         }
         sentences.join(". ")

@@ -174,7 +174,7 @@ impl Index {
             self.fields.entry(name.clone()).or_default().insert(form);
         }
         if opened.len() < segments.len() || count.is_some_and(|count| count > opened.len() as u64) {
-            return Err("; a Solr commit that opens a searcher lets the check decide");
+            return Err("; the check requires a Solr commit that opens a searcher");
         }
         Ok(())
     }

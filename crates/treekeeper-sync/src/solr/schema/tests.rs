@@ -132,7 +132,9 @@ fn word_list_diff_ignores_comments_order_and_whitespace() {
         messages(&with("a\nthe\n"), &with("\u{feff}# Articles\r\nthe \r\n\r\na")),
         ""
     );
-    assert!(messages(&with("a\nthe\n"), &with("a\n")).starts_with("price: stop.txt changed"));
+    assert!(
+        messages(&with("a\nthe\n"), &with("a\n")).starts_with("price: stop.txt (read at index time) changed")
+    );
 }
 
 #[test]
@@ -161,7 +163,7 @@ fn uncheckable_schema_part_is_reported_only_if_it_changed() {
         (include("../one.xml"), "outside the configset"),
         (include("file:///etc/passwd"), "outside the configset"),
         (include("entity.xml"), "outside the configset"),
-        (include("loop.xml"), "cycle of includes"),
+        (include("loop.xml"), "part of an include cycle"),
         (include("laughs.xml"), "entities expand"),
         (include("deep.xml"), "levels deep"),
         (include("many.xml").repeat(100), "limit of 1000 includes"),
@@ -169,7 +171,7 @@ fn uncheckable_schema_part_is_reported_only_if_it_changed() {
         let after = files(&fields, &parts);
         let said = messages(&files(&price("pint"), &parts), &after);
         assert!(
-            said.contains(why) && said.contains("cannot judge") && !said.contains("removed"),
+            said.contains(why) && said.contains("cannot determine") && !said.contains("removed"),
             "{why}: {said}"
         );
         assert_eq!(
@@ -203,7 +205,7 @@ fn handler_check_supports_aliases_macros_and_local_parameters() {
     assert_eq!(
         messages(&with(""), &with(&valid.replace("}price", "}prize"))),
         format!(
-            "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail.\n{note}"
+            "prize: not a field but is referenced by facet.field in /a. Requests to products that rely on it would fail.\n{note}"
         )
     );
 }
@@ -236,7 +238,7 @@ fn segment_information_is_merged_across_responses() {
     index.add(&json!({"shards": {"a": shard(&opened), "b": shard(&json!({}))}}));
     assert_eq!(
         index.gap.as_deref(),
-        Some("Solr omitted segments of b; a Solr commit that opens a searcher lets the check decide")
+        Some("Solr omitted segments of b; the check requires a Solr commit that opens a searcher")
     );
     index.add(&json!({"shards": {"a": shard(&json!({})), "b": shard(&opened)}}));
     assert_eq!(index.gap, None);

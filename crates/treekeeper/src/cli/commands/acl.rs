@@ -87,11 +87,11 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     }
     let mut lines: Vec<Line> = report.advice.iter().cloned().map(Line::Warning).collect();
     if !apply && !report.is_hardened() {
-        lines.push(Line::hint("`treekeeper acl harden --apply` sets them"));
+        lines.push(Line::hint("`treekeeper acl harden --apply` sets these ACLs"));
     }
     if report.changed.is_some_and(|changed| changed > 0) && !global.quiet {
-        let hint =
-            "if an [[acl.rule]] names a principal that has changed, `treekeeper plan` shows how to apply it";
+        let hint = "if an [[acl.rule]] refers to a changed principal, `treekeeper plan` shows how to apply \
+                    the change";
         lines.push(Line::hint(hint));
     }
     if !global.json {

@@ -122,7 +122,7 @@ fn as_text(preview: &Preview) -> String {
     let line = |what: &str, text: &str| format!("{what:<14}{}\n", printable(text));
     let runs = preview.runs.as_deref().unwrap_or("nothing yet");
     let mut text = line(&preview.host, &format!("runs {runs}"));
-    let why = preview.held.unwrap_or("it is up to date");
+    let why = preview.held.unwrap_or("the host is up to date");
     text += &line(
         "would deploy",
         &preview

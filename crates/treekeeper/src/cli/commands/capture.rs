@@ -203,7 +203,7 @@ fn newer_commit(service: &ClusterService, deployed: &Compared) -> Option<Compare
     let newest = newest
         .inspect_err(|problem| {
             say::warning(&format!(
-                "the mounts of newer commits are not captured: {problem}"
+                "the mounts defined in newer commits are not captured: {problem}"
             ))
         })
         .ok()?;
@@ -217,8 +217,8 @@ fn newer_commit(service: &ClusterService, deployed: &Compared) -> Option<Compare
 fn warn_of_missing_commit(top: &std::path::Path, commit: &str) {
     if !git::has_commit(top, commit) {
         say::lines(&[Line::Warning(format!(
-            "this clone lacks the deployed commit {commit:.12}: pull, or check that it is the right \
-             repository"
+            "this clone does not contain the deployed commit {commit:.12}: pull, or check that you are in \
+             the right repository"
         ))]);
     }
 }
@@ -255,9 +255,11 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
             counted(report.skipped.len(), "znode")
         );
         let problem = Problem::error(message).with_code(Code::CAPTURE_INCOMPLETE);
-        say::problem(&problem.with_hint("`treekeeper diff` shows it; edit the files manually"));
+        say::problem(
+            &problem.with_hint("run `treekeeper diff` to see the drift, then edit the files manually"),
+        );
         if report.skipped.iter().any(|znode| znode.cause == "conflict") {
-            say::hint("`--take-live` replaces the working copy's side of a conflict by the live value");
+            say::hint("`--take-live` replaces the working copy's side of a conflict with the live value");
         }
         return Ok(Exit::Error);
     }

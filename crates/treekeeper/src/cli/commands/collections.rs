@@ -63,18 +63,18 @@ pub fn run(global: &Global, options: &CollectionsArgs) -> Result<Exit, Problem> 
         }
         let declared = inventory::declared(session, || settings.repository()).await?;
         if declared.is_none() && (options.create || options.exit_code) {
-            return Err(
-                Problem::error("no commit is deployed here, so no collection is declared")
-                    .with_code(Code::NO_REVISION)
-                    .with_hint("check the chroot, or sync the repository first"),
-            );
+            return Err(Problem::error(
+                "no commit is deployed to this cluster, so no collection is declared",
+            )
+            .with_code(Code::NO_REVISION)
+            .with_hint("check the chroot, or sync the repository first"));
         }
         let declared = declared.unwrap_or_default();
         let inventory = Inventory::read(session, &declared).await?;
         Ok((declared, inventory))
     }))?;
     if !global.path.is_empty() {
-        say::say("note: the declarations are read from the directory that is deployed, regardless of --path");
+        say::say("note: the declarations are read from the deployed directory, regardless of --path");
     }
     say::warnings(&report.warnings);
 
@@ -107,7 +107,7 @@ pub fn run(global: &Global, options: &CollectionsArgs) -> Result<Exit, Problem> 
         && let Some(row) = report.collections.iter().find(is_broken)
     {
         return Err(Problem::error(format!(
-            "{} is {}, and was left as it is",
+            "{} is {} and was left unchanged",
             row.name, row.state
         )));
     }
@@ -127,7 +127,7 @@ fn create(
     report: &mut CollectionsReport,
 ) -> Result<(), Problem> {
     let solr = settings.solr()?.ok_or_else(|| {
-        Problem::configuration("the machine configuration has no [solr]")
+        Problem::configuration("the machine configuration has no [solr] section")
             .with_hint("add the section, with the `url` of each node")
     })?;
     if options.minimal {
@@ -148,8 +148,8 @@ fn create(
         say::say(&format!("+ {}", wanted.description()));
     }
     say::say(
-        "note: a collection that ZooKeeper has lost may still have an index on the disk, which creating \
-         it can destroy",
+        "note: a collection that is missing from ZooKeeper may still have an index on disk; creating the \
+         collection can destroy that index",
     );
     say::warnings(&warnings);
     report.warnings.extend(warnings);
@@ -173,7 +173,7 @@ fn create(
     for wanted in &creation.wanted {
         if crate::cli::signals::arrived().is_some() {
             return Err(Problem::error(format!(
-                "interrupted before the creation of {}",
+                "interrupted before creating {}",
                 wanted.name
             )));
         }
@@ -197,13 +197,13 @@ fn create(
 fn confirm(count: usize) -> Result<(), Problem> {
     if !stdin().is_terminal() || !stderr().is_terminal() {
         return Err(Problem::usage(
-            "nothing was created: without a terminal, --create needs --yes",
+            "nothing was created: without a terminal, --create requires --yes",
         ));
     }
     say::say(&format!("Create {}? [y/N]", counted(count, "collection")));
     let answer = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
     if !matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
-        return Err(Problem::error("cancelled; nothing was created"));
+        return Err(Problem::error("canceled; nothing was created"));
     }
     Ok(())
 }

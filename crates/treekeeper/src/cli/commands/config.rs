@@ -75,7 +75,7 @@ fn check(global: &Global) -> Result<Exit, Problem> {
             .map(String::as_str)
             .collect();
         let from = if read.is_empty() {
-            "nothing is set, so every key has its default".to_owned()
+            "built-in defaults only".to_owned()
         } else {
             printable(&read.join(", ")).into_owned()
         };

@@ -97,7 +97,7 @@ pub fn run(global: &Global, options: &DemoArgs) -> Result<Exit, Problem> {
         Ok(()) => torn_down.map(|()| Exit::Done),
         Err(Stop::Interrupted(exit)) => {
             torn_down?;
-            say::say("The demo was interrupted, and has cleaned up.");
+            say::say("The demo was interrupted; cleanup is complete.");
             Ok(exit)
         }
         Err(Stop::Failed(problem)) => {
@@ -128,7 +128,7 @@ fn run_story(
 ) -> Result<(), Stop> {
     screen.sentence("treekeeper keeps a ZooKeeper tree in sync with files in git.");
     screen.sentence(&format!("This demo runs on {}.", environment.place()));
-    screen.sentence("It uses a temporary git repository, and cleans up at the end.");
+    screen.sentence("It uses a temporary git repository and cleans up at the end.");
     let chapters = STORY.iter().filter(|chapter| chapter.is_possible());
     for (index, chapter) in chapters.enumerate() {
         screen.chapter(index + 1, chapter.title, chapter.why)?;
@@ -161,7 +161,7 @@ fn perform(
                 None => None,
             };
             let Some(line) = found else {
-                let text = format!("the demo's daemon never printed {words:?}");
+                let text = format!("the demo's daemon did not print {words:?}");
                 return Err(Stop::Failed(Problem::error(text)));
             };
             screen.output(&line, Show::All, 0)?;
@@ -193,7 +193,8 @@ fn perform(
                 screen.output(&output, Show::All, code.unwrap_or(0))?;
                 let ended = code.map_or("by a signal".to_owned(), |code| format!("with {code}"));
                 return Err(Stop::Failed(Problem::error(format!(
-                    "the demo's chapter {:?} failed: `{command}` ended {ended}, not with {expected}",
+                    "the demo's chapter {:?} failed: `{command}` ended {ended}; expected exit code \
+                     {expected}",
                     chapter.title
                 ))));
             }
@@ -229,7 +230,7 @@ fn next_steps(screen: &Screen) {
         ),
         (
             "treekeeper demo -z HOST:PORT",
-            "runs on a real ZooKeeper, and cleans up",
+            "runs on a real ZooKeeper and cleans up",
         ),
         (
             "treekeeper validate DIR",
@@ -237,7 +238,7 @@ fn next_steps(screen: &Screen) {
         ),
         (
             "treekeeper dev-server --import DIR",
-            "serves them in memory, for tests",
+            "serves tree files in memory, for tests",
         ),
     ] {
         screen.sentence(&format!("  {command:<36}{what}"));
@@ -248,14 +249,14 @@ fn next_steps(screen: &Screen) {
 fn keep(screen: &Screen, environment: &DemoEnvironment, interrupts: &Interrupts) -> Result<(), Stop> {
     #[cfg(feature = "serve")]
     let _dashboard = open(screen, environment)?;
-    screen.sentence("\nThe server and the repository remain until Ctrl-C. In another terminal:");
+    screen.sentence("\nThe server and repository remain until you press Ctrl-C. In another terminal:");
     screen.sentence(&format!("  cd {}", environment.repository().display()));
     screen.sentence(&format!(
         "  alias treekeeper={}",
         shell_word(&environment.command())
     ));
     screen.sentence(&format!(
-        "Then edit {TREE_FILE}, commit, `treekeeper plan`, `treekeeper sync --force`."
+        "Edit {TREE_FILE} and commit. Run `treekeeper plan`, then `treekeeper sync --force`."
     ));
     interrupts.wait();
     screen.sentence("Removed the server and the repository.");
@@ -268,6 +269,6 @@ fn open(screen: &Screen, environment: &DemoEnvironment) -> Result<Dashboard, Pro
     let dashboard = Dashboard::open(environment)?;
     screen.sentence(&format!("\nThe dashboard: {}", dashboard.address));
     screen.sentence(&format!("Sign in with the token {}", dashboard.token));
-    screen.sentence("It shows a host in every state, some drift, and a commit that is waiting for hosts.");
+    screen.sentence("The dashboard shows drift, a pending commit, and hosts in every state.");
     Ok(dashboard)
 }

@@ -11,6 +11,7 @@ use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_core::report::reply::Reply;
 use treekeeper_model::printable;
 
+use crate::cli::fold;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::stdout::{print_bytes, print_json};
@@ -57,9 +58,16 @@ pub fn run(global: &Global, options: &ExplainArgs) -> Result<Exit, Problem> {
     if global.json {
         print_ok(EntryReport::of(&entry))?
     } else {
-        print_bytes(page::page(&entry).as_bytes())?
+        print_page(&page::page(&entry))?
     }
     Ok(Exit::Done)
+}
+
+fn print_page(text: &str) -> Result<(), Problem> {
+    match fold::columns_of(&std::io::stdout()) {
+        Some(columns) => print_bytes(fold::fold_paragraphs(text, columns).as_bytes()),
+        None => print_bytes(text.as_bytes()),
+    }
 }
 
 fn list(json: bool) -> Result<(), Problem> {
@@ -78,9 +86,9 @@ fn unknown(wanted: &str) -> Problem {
         .map(|entry| format!("`treekeeper explain {}` ({})", entry.code, entry.name))
         .collect();
     problem.with_hint(match similar.as_slice() {
-        [] => "`treekeeper explain` lists them all".to_owned(),
+        [] => "`treekeeper explain` lists all codes".to_owned(),
         some => format!(
-            "did you mean {}? `treekeeper explain` lists them all",
+            "did you mean {}? `treekeeper explain` lists all codes",
             some.join(" or ")
         ),
     })

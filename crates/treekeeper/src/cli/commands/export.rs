@@ -130,7 +130,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
         let named: Vec<_> = rules.left_out.iter().map(|path| printable(path)).collect();
         let named = listed(&named, NAMED_MAX);
         say::warning(&format!(
-            "no rule describes {named}: the ACL cannot be read, or the name has a *"
+            "no rule was exported for {named}: the ACL is unreadable or the name contains *"
         ));
     }
 
@@ -161,7 +161,7 @@ fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<
     if !named.is_empty() {
         let named = listed(&named, NAMED_MAX);
         say::warning(&format!(
-            "the export contains the decrypted data of {named}: do not commit it"
+            "the export contains the decrypted data of {named}: do not commit the export"
         ));
     }
     Ok(subtree)
@@ -174,9 +174,9 @@ fn warn_of_state(state: &[Skipped]) {
     }
     if !state.is_empty() {
         say::hint(
-            "a sync can revert an application's writes: remove its znodes from the files and list them \
-             in `ignore` of [ownership], or adopt only the configuration with \
-             `treekeeper init --add PATH`",
+            "a sync can revert an application's writes: remove the application's znodes from the files and \
+             list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the \
+             configuration",
         );
     }
 }
@@ -243,7 +243,7 @@ fn export_files(
             .any(|(_, data)| data.windows(2).any(|pair| pair == b"\r\n"))
         {
             say::hint(format!(
-                "some files have CRLF line endings, which git may convert: prevent that with \
+                "some files have CRLF line endings, which git may convert; to preserve them, run \
                  `echo '{}/** -text' >> .gitattributes`",
                 printable(&shown)
             ));
@@ -314,8 +314,8 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
         say::hint(phrase!(
-            "a tree file cannot define {}: remove that part, or export one top-level znode at a \
-             time, such as `treekeeper export /crm`",
+            "a tree file cannot define {}: remove those lines, or export one top-level znode at a time, for \
+             example with `treekeeper export /crm`",
             reserved.join(", ")
         ));
     }
@@ -477,10 +477,10 @@ pub(crate) struct SnapshotReply {
 /// Writes a snapshot of the managed tree and the top-level znode that `options` names.
 fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result<Exit, Problem> {
     if global.json && file == Path::new("-") {
-        return Err(
-            Problem::usage("- prints the snapshot, and cannot be combined with --json")
-                .with_hint("write to a file: `treekeeper export --json --snapshot FILE`"),
-        );
+        return Err(Problem::usage(
+            "writing the snapshot to standard output (-) cannot be combined with --json",
+        )
+        .with_hint("write to a file: `treekeeper export --json --snapshot FILE`"));
     }
 
     let settings = global.settings()?;
@@ -510,7 +510,7 @@ fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result
     if !global.quiet {
         let roots = snapshot.live.children(snapshot.live.root()).len();
         say::say(&format!(
-            "Snapshot: {}, {roots} of them top-level; secrets hashed.",
+            "Snapshot: {} ({roots} top-level); secrets are hashed.",
             counted(snapshot.live.len(), "znode"),
         ));
     }

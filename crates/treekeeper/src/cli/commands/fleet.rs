@@ -106,7 +106,7 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
         let names: Vec<&str> = first.stages.iter().map(|it| &it.name[..]).collect();
         if !names.contains(&&stage[..]) {
             let hint = format!("the stages are {}", printable(&listed(&names, 10)));
-            return Err(Problem::usage(format!("there is no stage {}", quoted(stage))).with_hint(hint));
+            return Err(Problem::usage(format!("unknown stage {}", quoted(stage))).with_hint(hint));
         }
 
         // Follow the resolved commit, because a branch can move during the wait.

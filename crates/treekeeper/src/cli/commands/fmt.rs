@@ -58,7 +58,7 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
     let to_stdout = files.iter().any(|file| file.path.is_none());
     if to_stdout && global.json && !options.check {
         return Err(Problem::usage(
-            "- prints the formatted text, and cannot be combined with --json",
+            "formatting standard input (-) cannot be combined with --json",
         ));
     }
 
@@ -121,7 +121,7 @@ fn report(files: &[CheckedFile], options: &FmtArgs, quiet: bool, secrets: &Secre
         say::say(&format!("Formatted {some} of {all}."));
     } else if options.check && some > 0 {
         say::line(&Line::error(format!("{some} of {all} not in canonical form")));
-        say::hint("run the same command without `--check` to format them");
+        say::hint("to format the files, run the same command without `--check`");
     }
     if !wrong.is_empty() {
         let then = "; files with errors are left unchanged";

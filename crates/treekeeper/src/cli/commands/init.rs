@@ -28,8 +28,8 @@ use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 
 const EXAMPLES: &str = "\
-It reads the tree, skips runtime state and secrets, writes the rest as files, and stages them in git. It never writes to \
-ZooKeeper and never overwrites a file; --add extends the repository file. Syncing the result changes no znode.
+The command writes the live tree to files, except runtime state and secrets, and stages the files in git. It never \
+writes to ZooKeeper and never overwrites a file; --add extends the repository file. Syncing the result changes no znode.
 
 Examples:
   treekeeper init --zookeeper zk1:2181 zk-config
@@ -156,8 +156,8 @@ fn adoption_warnings(settings: &Settings, target: &Target, found: &mut ClusterSc
         Some(existing) => warnings.extend(existing.warnings(&found.roots)),
         // `/treekeeper` holds treekeeper's own state.
         None if found.tops.iter().any(|name| name == "treekeeper") => warnings.push(
-            "treekeeper has been used on this cluster; if another repository manages it, the first \
-             sync needs --adopt"
+            "treekeeper was previously used on this cluster; if another repository manages the cluster, the \
+             first sync requires --adopt"
                 .to_owned(),
         ),
         None => {}
@@ -205,8 +205,8 @@ fn own_acls(exported: &ExportedRules) -> Option<String> {
         .collect();
     (!paths.is_empty()).then(|| {
         format!(
-            "the ACL of {} differs from its parent's: without an [[acl.rule]], a znode that a commit deletes \
-         comes back with its parent's ACL",
+            "the ACL of {} differs from the parent's ACL; without an [[acl.rule]], a deleted znode is \
+             re-created with the parent's ACL",
             listed(&paths, NAMED_MAX)
         )
     })
@@ -219,7 +219,7 @@ fn incomplete_configsets(roots: &[AdoptedSubtree]) -> Vec<String> {
         let secrets = root
             .secrets
             .iter()
-            .map(|secret| (secret.path.as_str(), "it seems to contain a secret"));
+            .map(|secret| (secret.path.as_str(), "the znode may contain a secret"));
         let others = root
             .ignored
             .iter()
@@ -227,7 +227,7 @@ fn incomplete_configsets(roots: &[AdoptedSubtree]) -> Vec<String> {
         for (path, reason) in secrets.chain(others) {
             if ZnodePath::parse(path).is_ok_and(|path| is_essential(&path)) {
                 warnings.push(format!(
-                    "{} is left out, so git cannot change it or rebuild its configset: {reason}",
+                    "{} is excluded, so a sync cannot change it or rebuild its configset: {reason}",
                     printable(path)
                 ));
             }
@@ -261,7 +261,7 @@ fn chosen(roots: Vec<AdoptedSubtree>, skipped: &mut Vec<Skipped>) -> Result<Vec<
                 "" | "y" | "yes" => break true,
                 "n" | "no" => break false,
                 "a" | "all" => takes_all = true,
-                "q" | "quit" => return Err(Problem::error("cancelled; nothing was written")),
+                "q" | "quit" => return Err(Problem::error("canceled; nothing was written")),
                 _ => say::say("Answer y, n, a or q."),
             }
         };

@@ -65,7 +65,7 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         (Some(until), None, true) => Hold::Sync { until },
         (Some(_), None, false) => {
             return Err(Problem::usage("--until requires --sync or --heal")
-                .with_hint("add --sync or --heal; a pause of the hosts always lasts until the next sync"));
+                .with_hint("add --sync or --heal; host deploys always remain paused until the next sync"));
         }
     };
     options.clusters.run(

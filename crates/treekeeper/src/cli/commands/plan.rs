@@ -29,11 +29,11 @@ const EXAMPLES: &str = "Examples:
   treekeeper plan
   # Include the edits that you have not committed
   treekeeper plan --worktree
-  # Preview it in every cluster
+  # Preview the sync in every cluster
   treekeeper plan --fleet
-  # Also check that the server would accept it
+  # Also check that the server would accept the plan
   treekeeper plan --check
-  # Save it for `treekeeper apply plan.json`
+  # Save the plan for `treekeeper apply plan.json`
   treekeeper plan --out plan.json";
 
 /// Preview the changes that a sync would make
@@ -204,9 +204,8 @@ fn plan_fleet(
             if plan.options.is_none()
                 && (preview.revision.is_some() || preview.overrides != Overrides::default())
             {
-                return Err(
-                    Problem::error("this daemon is too old for these options").with_hint("upgrade it")
-                );
+                return Err(Problem::error("this daemon is too old to support these options")
+                    .with_hint("upgrade the daemon"));
             }
             plan
         }
@@ -240,7 +239,7 @@ fn print_file(file: &Path, may_be_applied: bool) {
         )
     } else {
         phrase!(
-            "Saved, but `treekeeper apply {}` would be blocked now, like a sync.",
+            "Saved, but `treekeeper apply {}` is currently blocked for the same reasons as a sync.",
             file
         )
     }));

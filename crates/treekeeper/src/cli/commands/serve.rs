@@ -128,8 +128,10 @@ impl ServeArgs {
         let mut fleet = global.fleet()?;
         if let Some(only) = global.cluster() {
             if !fleet.stages.is_empty() {
-                return Err(Problem::usage("a daemon with stages serves all their clusters")
-                    .with_hint("omit --cluster"));
+                return Err(
+                    Problem::usage("a daemon with stages must serve every cluster in those stages")
+                        .with_hint("omit --cluster"),
+                );
             }
             fleet.clusters.retain(|cluster| cluster.cluster_name() == only);
         }

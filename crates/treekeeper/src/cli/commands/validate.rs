@@ -95,11 +95,11 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
             say::lines(&diagnostics::places(&verdict.warnings, secrets));
             for file in &verdict.unread {
                 say::warning(&format!(
-                    "{file} is ignored: tree files end in .zk or .zkx, in lower case"
+                    "{file} is ignored: a tree file's extension must be .zk or .zkx, in lowercase"
                 ));
             }
             if verdict.skips_mounts {
-                say::warning("the files of mounts were not checked; to check them, pass their directory");
+                say::warning("mounted files were not checked; to check them, pass their directory");
             }
             if found.is_empty() {
                 let sentence = verdict.report(secrets).sentence();

@@ -4,14 +4,15 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
+use jiff::{SignedDuration, Timestamp};
 use treekeeper_app::session::on_session;
 use treekeeper_app::{Problem, zk};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
-use treekeeper_model::{Text, Value, ZnodePath};
+use treekeeper_model::{Text, Value, ZnodePath, utc};
 use treekeeper_sync::exchange::remember_host;
 
-use super::stage::{COMMIT_TIME, DemoEnvironment};
+use super::stage::DemoEnvironment;
 use crate::cli::runtime::block_on_to_the_end;
 
 /// Commands that create a deployment, drift and a pending commit; the hosts' states are set between them.
@@ -21,6 +22,10 @@ const SCENE: [&str; 2] = [
     "treekeeper set /shop/database pool=99 && sed 's/pool = .*/pool = 20/' shop.zk >new && mv new shop.zk && \
      git commit -qam 'Twenty connections'",
 ];
+/// Undoes the demo's fixed commit time, because the dashboard shows the age of a commit.
+const REAL_TIME: &str = "unset GIT_AUTHOR_DATE GIT_COMMITTER_DATE";
+/// How long ago the missing host was last seen.
+const MISSING_FOR: SignedDuration = SignedDuration::from_hours(3);
 /// Creates a token, writes its line to the tokens file, and prints the token.
 const TOKEN: &str = "treekeeper token new you --role admin 2>&1 >../tokens";
 /// Runs the daemon until the script's standard input closes, which also happens when the demo is killed.
@@ -111,7 +116,8 @@ fn fail(environment: &DemoEnvironment, host: &str, error: &str) -> Result<(), Pr
 
 /// Adds a host to the roster only, so that it is listed as missing.
 fn miss(environment: &DemoEnvironment, host: &str) -> Result<(), Problem> {
-    let known = RosterEntry::default().renewed(Some("web"), COMMIT_TIME);
+    let last_seen = utc(Timestamp::now() - MISSING_FOR);
+    let known = RosterEntry::default().renewed(Some("web"), &last_seen);
     block_on_to_the_end(on_session(&environment.inner, async |session| {
         remember_host(session, host, |_, _| Some(known.clone())).await?;
         Ok(())
@@ -119,7 +125,7 @@ fn miss(environment: &DemoEnvironment, host: &str) -> Result<(), Problem> {
 }
 
 fn run(environment: &DemoEnvironment, command: &str) -> Result<String, Problem> {
-    let ended = environment.run(command, "never")?;
+    let ended = environment.run(&format!("{REAL_TIME}; {command}"), "never")?;
     if ended.code == Some(Exit::Done as i32) {
         Ok(ended.output)
     } else {

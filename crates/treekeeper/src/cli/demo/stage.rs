@@ -29,7 +29,7 @@ use crate::cli::runtime::block_on_to_the_end;
 /// Prefixes of the user's environment variables that would change a command's behavior.
 const FOREIGN_VARIABLES: [&str; 5] = ["TREEKEEPER_", "ZC_ZK_", "GIT_", "XDG_", "LC_"];
 /// Fixed, so that every run makes the same commits.
-pub(super) const COMMIT_TIME: &str = "2026-01-05T09:00:00+00:00";
+const COMMIT_TIME: &str = "2026-01-05T09:00:00+00:00";
 /// Defines `treekeeper` as this very program with the demo's configuration, and runs the command shown.
 const SHELL_SCRIPT: &str = r#"treekeeper() { TREEKEEPER_CONFIG="$demo_config" "$demo_program" --color "$demo_color" "$@"; }
 eval "$1""#;
@@ -75,7 +75,7 @@ impl DemoEnvironment {
     /// No git, no space for temporary files, an unusable server.
     pub fn set_up(global: &Global) -> Result<DemoEnvironment, Problem> {
         let program = std::env::current_exe()
-            .map_err(|error| Problem::error(format!("cannot find this program: {error}")))?;
+            .map_err(|error| Problem::error(format!("cannot find the treekeeper executable: {error}")))?;
         let directory = Directory::make()?;
         directory.make_repository()?;
 
@@ -324,7 +324,7 @@ pub(super) fn write(file: &Path, text: &str) -> Result<(), Problem> {
 fn cannot_write(path: &Path, error: &std::io::Error) -> Problem {
     let shown = path.to_string_lossy().into_owned();
     Problem::error(format!("cannot write {}: {error}", printable(&shown)))
-        .with_hint("the demo needs a temporary directory: set TMPDIR to a writable one")
+        .with_hint("the demo needs a temporary directory: set TMPDIR to a writable directory")
 }
 
 /// A temporary directory for the repository, its mirror and a home directory; removed when dropped.

@@ -100,7 +100,7 @@ pub const STORY: &[Chapter] = &[
             Start,
             See(
                 Converged,
-                "the agents of web-1 and web-2 deploy this version, and report it",
+                "the agents on web-1 and web-2 deploy and report this version",
             ),
         ],
     },
@@ -117,7 +117,7 @@ pub const STORY: &[Chapter] = &[
             Run("treekeeper sync", Last(1), Exit::Done),
             See(
                 Canary,
-                "web-1 is the canary: it deploys first, and then web-2, slowly",
+                "web-1, the canary, deploys first; web-2 follows, but is slow",
             ),
         ],
     },
@@ -130,7 +130,7 @@ pub const STORY: &[Chapter] = &[
             Run("treekeeper sync", Last(3), Exit::NotConverged),
             See(Converged, "web-2 has caught up"),
             Run("treekeeper sync", Last(1), Exit::Done),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
         ],
     },
     Chapter {
@@ -144,15 +144,15 @@ pub const STORY: &[Chapter] = &[
     },
     Chapter {
         title: "A rollback",
-        why: "The bigger pool was a mistake: roll back now, and fix it in git later.",
+        why: "The bigger pool was a mistake: roll back now, and revert the commit later.",
         acts: &[
             Run("treekeeper rollback 1", All, Exit::Done),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
             Run("treekeeper sync", Last(2), Exit::Refused),
             Run("git revert --no-edit HEAD", First(1), Exit::Done),
             Run("treekeeper unpin", All, Exit::Done),
             Run("treekeeper sync", Last(1), Exit::Done),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
         ],
     },
     Chapter {
@@ -162,10 +162,7 @@ pub const STORY: &[Chapter] = &[
             Edit("workers = 4", "workers = 0"),
             Run("git commit -qam 'No workers'", All, Exit::Done),
             Run("treekeeper sync", Last(1), Exit::Done),
-            See(
-                Stopped,
-                "the deploy command of web-1 fails; web-2 never starts it",
-            ),
+            See(Stopped, "the deploy fails on web-1 and never starts on web-2"),
             Run("treekeeper status", All, Exit::Done),
             Run("git revert --no-edit HEAD", First(1), Exit::Done),
             Run("treekeeper sync --force", Last(1), Exit::Done),
@@ -174,13 +171,13 @@ pub const STORY: &[Chapter] = &[
     },
     Chapter {
         title: "A mounted directory",
-        why: "Solr's configsets stay ordinary files, and the plan shows the changed lines.",
+        why: "Solr's configsets remain ordinary files, and the plan shows the changed lines.",
         acts: &[
             Run("echo and >> solr/shop/stopwords.txt", All, Exit::Done),
             Run("treekeeper plan --worktree .", Last(5), Exit::Done),
             Run("git commit -qam 'Add a stop word'", All, Exit::Done),
             Run("treekeeper sync", Last(1), Exit::Done),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
         ],
     },
     Chapter {
@@ -198,19 +195,19 @@ pub const STORY: &[Chapter] = &[
             Run("git commit -qam 'Keep the hotfix'", All, Exit::Done),
             Run("treekeeper sync", Last(1), Exit::Done),
             Run("treekeeper resume --heal", All, Exit::Done),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
         ],
     },
     Chapter {
-        title: "A daemon does all of this",
-        why: "It follows the branch: a push is live in seconds, and self-healing reverts drift.",
+        title: "A daemon automates syncs",
+        why: "The daemon follows the branch: a push is live in seconds, and self-healing reverts drift.",
         acts: &[
             Serve("serve --listen 127.0.0.1:0 --poll 1s --drift heal"),
             AwaitLine("treekeeper serves"),
             Edit("workers = 4", "workers = 6"),
             Run("git commit -qam 'Six workers'", All, Exit::Done),
             AwaitLine("Synced to"),
-            See(Converged, "both hosts follow"),
+            See(Converged, "both hosts deploy the change"),
             Run("treekeeper set /shop workers=99", Last(1), Exit::Done),
             AwaitLine("Healed"),
             Run("treekeeper get /shop", All, Exit::Done),

@@ -110,7 +110,7 @@ impl Week {
         self.open_form("Stop prod");
         self.submit("the shop is down");
         self.see("The stop did not succeed in 1 of 3 clusters: prod-3");
-        self.see("a daemon applies it to prod-3");
+        self.see(". A daemon applies the stop to prod-3");
         self.look("stop");
         assert!(self.fixture.version_of("prod-1").is_null() && self.fixture.version_of("prod-2").is_null());
         self.browser.press("Back to the pipeline");
@@ -152,7 +152,7 @@ impl Week {
         self.set_failing("dev-1", false);
         self.open_form(&format!("Retry {fix:.12}"));
         self.submit("the load balancer was down");
-        self.see(&format!("{fix:.12} is waiting for an approval"));
+        self.see(&format!("{fix:.12} is waiting for approval"));
         fix
     }
 }

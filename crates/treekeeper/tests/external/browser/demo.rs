@@ -11,13 +11,13 @@ fn demo_dashboard_shows_every_state() {
     let address = demo.line_with("The dashboard: ").replace("The dashboard: ", "");
     let token = demo.line_with("Sign in with the token ");
     let token = token.rsplit(' ').next().expect("a token");
-    demo.line_with("Then edit");
+    demo.line_with("Edit ");
     let browser = Browser::start(Setup::default());
     browser.open(&format!("{address}/login"));
     browser.fill("#token", token);
     browser.press("Sign in");
     for word in [
-        "has failed, and is still live",
+        "has failed and is still live",
         "newest",
         "1 changed",
         "converged",

@@ -317,7 +317,7 @@ fn start_driver() -> Option<(Child, u16)> {
         .stderr(Stdio::null())
         .spawn()
         .expect("chromedriver is installed: see scripts/test-needs");
-    let mut lines = BufReader::new(driver.stdout.take().expect("its output is a pipe")).lines();
+    let mut lines = BufReader::new(driver.stdout.take().expect("the output size is a pipe")).lines();
     let port = lines.find_map(|line| {
         let line = line.expect("it prints text");
         let (_, port) = line.split_once("started successfully on port ")?;

@@ -139,7 +139,7 @@ fn invalid_rollback_target_shows_an_error_and_keeps_the_stop_link() {
     let ask = |target: &str| site.exchange(&format!("GET /orders/rollback?target={target}"), &headers, "");
     let beyond = ask("99");
     assert!(
-        beyond.starts_with("HTTP/1.1 404") && beyond.contains("the history has only"),
+        beyond.starts_with("HTTP/1.1 404") && beyond.contains("the history contains only"),
         "{beyond}"
     );
     let unknown = ask("nothing");

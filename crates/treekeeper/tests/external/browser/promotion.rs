@@ -42,7 +42,7 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
 
     let fix = fixture.push(2);
     see(&format!("Waiting for dev-1: {fix:.12} is healthy"));
-    see(&format!("Waiting for an approval of {fix:.12}"));
+    see(&format!("Waiting for approval of {fix:.12}"));
     assert_eq!(
         [fixture.version_of("prod-1"), fixture.version_of("prod-2")],
         [&good[..]; 2]

@@ -87,21 +87,21 @@ fn sync_over_tls_succeeds_only_with_a_trusted_ca() {
         said.replace(&secure, "SECURE")
     };
     assert_snapshot!(said(&tls(strangers.ca_file().to_str().unwrap()), &secure), @"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: its certificate is not accepted: BadSignature
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: the server's certificate was rejected: BadSignature
+    hint: check that a server accepts TLS at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); the server's certificate must match the host name and `ca` in [auth.tls]
     ");
     assert_snapshot!(said(&tls("/absent.pem"), &secure), @"error[TK1110]: cannot read /absent.pem: No such file or directory (os error 2)");
     let garbage = fixture.treekeeper.file("garbage.pem", "no certificate");
-    assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: the authorities' file has no usable certificate");
+    assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: the CA file contains no usable certificate");
     // Plain text to the TLS port, and TLS to the plain port.
     assert_snapshot!(said("", &secure), @"
     error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: the server closed the connection
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
+    hint: check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); if the server requires TLS, configure [auth.tls]
     ");
     let plain = zookeeper.address().replace("127.0.0.1", "localhost");
     assert_snapshot!(said(&good, &plain).replace(&plain, "PLAIN"), @"
     error[TK1103]: cannot reach ZooKeeper at PLAIN: no server accepted a session: the server closed the connection
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
+    hint: check that a server accepts TLS at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); the server's certificate must match the host name and `ca` in [auth.tls]
     ");
 }
 
@@ -115,8 +115,8 @@ fn tls_hostname_mismatch_is_rejected() {
     let auth = tls(keys.ca_file().to_str().unwrap());
     let said = turned_away(&fixture, &auth, &["sync", "-z", &secure]);
     assert_snapshot!(said.replace(&secure, "SECURE"), @r#"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: its certificate is not accepted: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: the server's certificate was rejected: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
+    hint: check that a server accepts TLS at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); the server's certificate must match the host name and `ca` in [auth.tls]
     "#);
     assert!(!fixture.session().exists("/hosts"));
 }
@@ -134,7 +134,7 @@ fn mutual_tls_requires_a_client_certificate_and_key() {
     let (certificate, key) = keys.client_files();
     let (certificate, key) = (certificate.to_str().unwrap(), key.to_str().unwrap());
     let half = format!("{ca}certificate = '{certificate}'\n");
-    assert_snapshot!(run(&fixture, &within(PATIENCE, &half), &["sync", "-z", &secure], 1), @"error[TK1110]: [auth.tls] needs both certificate and key, or neither");
+    assert_snapshot!(run(&fixture, &within(PATIENCE, &half), &["sync", "-z", &secure], 1), @"error[TK1110]: [auth.tls] requires both certificate and key, or neither");
     run(
         &fixture,
         &within(PATIENCE, &format!("{half}key = '{key}'\n")),
@@ -246,11 +246,11 @@ fn creator_acl_restricts_new_znodes_to_the_digest_identity() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     assert_snapshot!(run(&fixture, "", &["tree"], 1), @"
     error[TK1104]: the tree is incomplete: no permission to read 1 znode
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     // The variable has the same effect as the file.
     let by_variable = Treekeeper::new(&connect, fixture.repository.path())
@@ -286,11 +286,11 @@ fn invalid_auth_settings_are_rejected() {
     let fixture = Fixture::new();
     let said = |config: &str| run(&fixture, config, &["tree"], 1);
     assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: acl = "creator" in [auth] requires credentials"#);
-    assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable for digest of [auth] is not set");
-    assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\n"), @"error[TK1110]: the secret of [auth] digest is not of the form user:password");
+    assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable for digest in [auth] is not set");
+    assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\n"), @"error[TK1110]: the secret for digest in [auth] is not of the form user:password");
     assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\nsasl = { env = 'HOME' }\n"), @"error[TK1110]: [auth] sets both digest and sasl: use only one");
     assert_snapshot!(said(&format!("[auth]\ndigest = 'keeper:{CANARY}'\n")), @r#"
-    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; the value is hidden because it may be a secret
     hint: refer to the secret instead: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
@@ -324,8 +324,8 @@ fn acl_denial_during_batches_leaves_the_marker_until_the_next_sync() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    error[TK1104]: ZooKeeper denies writing /a/h; 3 of 4 batches were applied, which is marked as incomplete
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]; run `treekeeper sync` to repair it
+    error[TK1104]: ZooKeeper denies writing /a/h; 3 of 4 batches were applied, and the sync is marked as incomplete
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]; run `treekeeper sync` to repair the tree
     ");
     assert_eq!(fixture.session().json("/hosts")["version"], false);
     wait(

@@ -241,7 +241,7 @@ fn sync_fails_if_the_decrypter_fails_times_out_or_exceeds_the_size_limit() {
     error[TK1140]: motto.age cannot be decrypted: /nonexistent cannot be started: No such file or directory (os error 2)
     error[TK1140]: motto.age cannot be decrypted: sleep timed out after 1 s
     error[TK1140]: motto.age cannot be decrypted: yes wrote more than 1040000 bytes
-    error[TK1140]: motto.age cannot be decrypted: sh failed with exit status: 1; its output can quote decrypted data, so it is printed only with --show-secrets on a terminal
+    error[TK1140]: motto.age cannot be decrypted: sh failed with exit status: 1; the output may contain decrypted data and is printed only with --show-secrets on a terminal
     error[TK1140]: motto.age cannot be decrypted: sh failed with exit status: 1
     ");
     assert!(fixture.keeper().children("/").is_empty());
@@ -272,7 +272,7 @@ fn plaintext_is_limited_to_allowed_paths_and_never_quoted_in_errors() {
     assert_snapshot!(said.join("\n"), @"
     error[TK1141]: solr/public/moved.age would be decrypted into /solr/public/moved, which `paths` in [decrypt.age] does not allow
     error[TK1141]: motto.age would be decrypted into /elsewhere, which `paths` in [decrypt.age] does not allow
-    error[TK1141]: without its suffix, solr/conf.json.age has no name, or that of another file or directory
+    error[TK1141]: removing the suffix from solr/conf.json.age leaves a name that is empty or already in use
     error[TK1141]: the plaintext of app.yaml.age has an error in line 2 [TK1307]
     error[TK1141]: the plaintext of app.properties.age has a key without a value
     ");
@@ -294,7 +294,7 @@ fn plaintext_is_not_written_to_a_world_readable_znode() {
             .contains("Anyone can read the secrets")
     );
     assert_snapshot!(said.join("\n"), @"
-    refused[TK1024]: anyone could read the decrypted data in /app (and 2 more like it)
+    refused[TK1024]: anyone could read the decrypted data in /app (and 2 more of the same kind)
     refused[TK1024]: anyone could read the decrypted data in /app
     ");
     configure_age(&fixture, "mode = 'enforce'\n", "");
@@ -340,12 +340,12 @@ fn capture_skips_drift_in_encrypted_files_and_captures_the_rest() {
     assert_snapshot!(fixture.both(&output), @"
     changed /solr/plain.txt (solr/plain.txt)
     Captured 1 znode in 1 file.
-    warning: /app was changed, but cannot be captured: it holds decrypted data: edit the encrypted file instead
-    warning: /solr/conf.json was changed, but cannot be captured: it holds decrypted data: edit the encrypted file instead
-    warning: /spring/extra was created, but cannot be captured: it holds decrypted data: edit the encrypted file instead
-    warning: /spring/greeting was changed, but cannot be captured: it holds decrypted data: edit the encrypted file instead
+    warning: /app was changed, but cannot be captured: the znode contains decrypted data: edit the encrypted file instead
+    warning: /solr/conf.json was changed, but cannot be captured: the znode contains decrypted data: edit the encrypted file instead
+    warning: /spring/extra was created, but cannot be captured: the znode contains decrypted data: edit the encrypted file instead
+    warning: /spring/greeting was changed, but cannot be captured: the znode contains decrypted data: edit the encrypted file instead
     error[TK1150]: the drift of 4 znodes was not captured
-    hint: `treekeeper diff` shows it; edit the files manually
+    hint: run `treekeeper diff` to see the drift, then edit the files manually
     ");
     let changed = fixture
         .repository

@@ -105,7 +105,7 @@ fn agent_writes_check_output_for_decrypted_data_only_to_its_local_log() {
         (words(&fixture, &web, line), text(&web, "run/output.log"))
     };
     let (said, log) = deploy("/spring", &[]);
-    assert_snapshot!(said, @"warning: <one short> could not be deployed: HOME/file failed its check: sh exited with code 2; its output can quote decrypted data, and is only in HOME/run/output.log on the host");
+    assert_snapshot!(said, @"warning: <one short> could not be deployed: HOME/file failed its check: sh exited with code 2; the output may contain decrypted data, so it is stored only in HOME/run/output.log on the host");
     assert!(log.contains(PLANTED));
     let linked = [("b.zk", "/linked\n  motto => /app motto\n")];
     assert_eq!(deploy("/linked", &linked).0, said);
@@ -189,7 +189,7 @@ fn decrypted_data_is_not_written_to_a_znode_that_cannot_be_guarded() {
     let narrow = Permissions::READ | Permissions::WRITE | Permissions::ADMIN;
     wait(client.set_acl("/app", &[Acl::new(narrow, "auth", "")], -1)).unwrap();
     commit_encrypted(&fixture, "two", &[]);
-    assert_snapshot!(fixture.refused("sync", 3), @"refused[TK1024]: decrypted data is not written to /app, because another client could replace that znode meanwhile");
+    assert_snapshot!(fixture.refused("sync", 3), @"refused[TK1024]: decrypted data is not written to /app, because another client could replace that znode during the write");
     assert!(fixture.keeper().text("/app").contains(&format!("{PLANTED}-one")));
     assert_eq!(fixture.refused("sync --dry-run", 3), fixture.refused("sync", 3));
     let plan = || fixture.treekeeper.stdout(&["plan", "--json"]);

@@ -218,7 +218,7 @@ fn status_after_a_restore_suggests_a_plan_before_resuming() {
     let status = cluster.fixture.printed(&["status"]);
     let steps = Vec::from_iter(status.lines().filter(|line| line.starts_with("next")));
     insta::assert_snapshot!(steps.join("\n"), @"
-    next      check the next sync, and first revert any commit that had failed or was held back: `treekeeper plan`
+    next      review the next sync; before it runs, revert any commit that had failed or was held back: `treekeeper plan`
     next      end the pause of automatic syncs, which deploys the newest commit, even if it failed before the restore: `treekeeper resume --sync`
     next      end the pause of self-healing: `treekeeper resume --heal`
     ");

@@ -72,7 +72,7 @@ fn cli_reaches_the_daemon_over_tls_without_zookeeper_access() {
         assert!(shown.contains(line), "{shown}");
     }
     assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"
-    ALL STOP: no sync runs.
+    ALL STOP: syncs are blocked.
     hint: `treekeeper resume FLAGS` lifts the stop
     ");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
@@ -83,6 +83,6 @@ fn cli_reaches_the_daemon_over_tls_without_zookeeper_access() {
     let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);
     assert_snapshot!(stranger.expect(1).stderr, @"
     error: a token is required
-    hint: pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; whoever runs the daemon creates one with `token new` and adds it to the daemon's tokens
+    hint: pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; the daemon's operator can create a token with `token new` and add it to the tokens file
     ");
 }

@@ -48,7 +48,7 @@ fn local_sessions_without_upgrading_produce_a_specific_error() {
         treekeeper_testkit::launcher::Ensemble::start(2, &["localSessionsEnabled=true".to_owned()], &[]);
     let fixture = fixture_on(&ensemble.members[0]);
     assert_snapshot!(failure(&fixture, &["sync"]), @"
-    error[TK1139]: the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them
+    error[TK1139]: the ZooKeeper servers refuse ephemeral znodes: local sessions are enabled, but session upgrading is disabled
     hint: set localSessionsUpgradingEnabled=true in zoo.cfg on every server
     ");
     let findings = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
@@ -142,8 +142,8 @@ fn certificate_without_a_subject_alt_name_fails_with_a_hint() {
         ca.display()
     ));
     assert_snapshot!(failure(&fixture, &["sync", "-z", &zookeeper.secure_address()]), @"
-    error[TK1103]: the certificate of the ZooKeeper server localhost needs a subjectAltName; a host name in the CN is not enough
-    hint: reissue the certificate, and pass `-ext SAN=dns:localhost` to keytool
+    error[TK1103]: the certificate of the ZooKeeper server localhost must have a subjectAltName; a host name in the CN is not sufficient
+    hint: reissue the certificate with the keytool option `-ext SAN=dns:localhost`
     ");
 }
 
@@ -183,7 +183,7 @@ fn missing_credentials_are_reported_when_the_server_requires_authentication() {
         .run(&["status"])
         .expect(1);
     assert_snapshot!(said.stderr, @"
-    error[TK1105]: ZooKeeper requires authentication, and has closed the session
+    error[TK1105]: ZooKeeper closed the session because authentication is required
     hint: configure credentials in [auth] for the scheme that the servers enforce
     ");
 }
@@ -275,7 +275,7 @@ fn exceeded_server_quota_is_reported_with_a_hint() {
     let checked = fixture.treekeeper.run(&["plan", "--check"]).expect(1);
     assert_snapshot!(fixture.words(&checked.stderr), @r#"
     Plan for commit <next short> "Edit" (branch main):
-    error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
+    error[TK1122]: the server would refuse the plan: creating /a/c: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     "#);
 }

@@ -94,7 +94,7 @@ fn changing_the_lock_style_requires_adopt() {
     let (fixture, [before, after]) = fixture();
     let output = fixture.sync(&["--lock", "kazoo"]).expect(3);
     insta::assert_snapshot!(talk(&output), @"
-    refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
+    refused[TK1005]: earlier syncs of this tree used the zktools lock, but this sync would use the kazoo lock
     hint: use the repository and the settings of the earlier syncs
     hint: or deploy ID, which takes over the cluster: `treekeeper sync --revision ID --adopt --lock kazoo`
     ");

@@ -315,7 +315,7 @@ fn declared_reindex_is_allowed_once_in_the_script_and_both_stages() {
         fixture
             .run("plan --cluster dev-1")
             .stderr
-            .contains("is already used")
+            .contains("was already used")
     );
 }
 

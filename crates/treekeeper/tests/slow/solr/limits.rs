@@ -86,7 +86,10 @@ fn default_handler_is_checked_and_an_unbuilt_suggester_only_warns() {
     for lookup in ["AnalyzingInfix", "FreeText"] {
         solr.ask("products/suggest?q=so&suggest.build=true", "");
         let said = deploy("Fuzzy", lookup).expect(0).stderr;
-        assert!(said.contains("/suggest (a suggester awaits its build)"), "{said}");
+        assert!(
+            said.contains("/suggest (a suggester has not been built yet)"),
+            "{said}"
+        );
     }
     deploy("id asc", "idd asc").expect(9);
     assert_eq!(solr.hits("sofa"), Some(1));

@@ -61,7 +61,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     let mut hosts = vec![host("web-1", "old", "deploying"), host("web-2", "old", "waiting")];
     let new = r#"{"version":"new"}"#;
     insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
-    0 of 2 hosts converged, 1 missing.
+    0 of 3 hosts converged, 1 missing.
     Rollout: waiting for the canary web-1, then 1 other host.
     host   role  version  state
     db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
@@ -77,7 +77,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
         .iter_mut()
         .for_each(|host| host.commits_behind = Some(2));
     insta::assert_snapshot!(counted.text(NOW.parse().unwrap()), @"
-    0 of 2 hosts converged, 1 missing.
+    0 of 3 hosts converged, 1 missing.
     Rollout: waiting for the canary web-1, then 2 other hosts.
     host   role  version  state
     a      web   old      behind by 2 commits
@@ -87,8 +87,8 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     ");
     hosts[0].error = Some("exit code 3".to_owned());
     insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
-    0 of 2 hosts converged, 1 missing.
-    Rollout: failed on the canary web-1; 1 other host will not deploy it.
+    0 of 3 hosts converged, 1 missing.
+    Rollout: failed on the canary web-1; 1 other host will not deploy this cluster version.
     host   role  version  state
     db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
     web-1  web   old      failed
@@ -97,8 +97,8 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     ");
     hosts[0] = host("web-1", "new", "done");
     insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
-    1 of 2 hosts converged, 1 missing.
-    Rollout: the canaries have converged; 1 other host can deploy it from 2026-01-02T04:05:00Z.
+    1 of 3 hosts converged, 1 missing.
+    Rollout: the canaries have converged; 1 other host can deploy this cluster version from 2026-01-02T04:05:00Z.
     host   role  version  state
     db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
     web-1  web   new      converged

@@ -84,8 +84,8 @@ fn stop_sentence(cluster: &ClusterReading) -> String {
         Some(Blocker::Stopped { note: Some(note), .. }) => note,
         Some(Blocker::Stopped {
             since: Some(since), ..
-        }) => format!("since {since}, by a host or by hand"),
-        _ => "by a host or by hand".to_owned(),
+        }) => format!("since {since} (by a host or a manual edit)"),
+        _ => "by a host or a manual edit".to_owned(),
     };
     let failing = cluster.hosts.iter().filter(|host| host.error.is_some()).count();
     let failing = match failing {

@@ -37,8 +37,8 @@ fn summary_sentence_describes_the_cluster_state() {
     };
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
-    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand.");
-    insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is not a string, a number, None or False.");
+    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or a manual edit.");
+    insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true; expected a string, a number, None or False.");
     insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy, and the next sync does not wait for them.");
 }
 
@@ -85,7 +85,7 @@ fn long_host_list_is_summarized_and_names_lagging_hosts() {
         report.host_lines(),
         [
             "host      web-7  v0  behind",
-            "hosts     30 total: 0 failed, 1 behind, 0 missing; `hosts` lists them",
+            "hosts     30 total: 0 failed, 1 behind, 0 missing; `hosts` shows the full list",
         ]
     );
 }

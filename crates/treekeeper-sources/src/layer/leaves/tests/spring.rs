@@ -54,7 +54,7 @@ fn a_later_list_replaces_the_earlier_list_in_layers_and_documents() {
     assert_snapshot!([over("a[1]=5\na[0]=4"), over("a[]=4, 5\\,6,"), over("a[1]=5")].join("\n"), @r#"
     a[1] = "5", a[0] = "4"
     a[0] = "4", a[1] = "5,6"
-    TK1308 1:1 this sets only part of the list a
+    TK1308 1:1 this key sets only part of the list a
     "#);
 }
 
@@ -85,11 +85,11 @@ fn documents_merge_in_order_and_need_the_mounts_profiles() {
     spring.profiles.active = "dev"
     "#);
     assert_snapshot!(yaml(text), @"
-    TK1370 4:1 the document names a profile, and the mount has no `profiles`
-    TK1370 7:10 the document names a profile, and the mount has no `profiles`
+    TK1370 4:1 the document specifies a profile, but the mount has no `profiles`
+    TK1370 7:10 the document specifies a profile, but the mount has no `profiles`
     ");
     let cloud = "a=1\n#---\nspring.config.activate.on-cloud-platform=kubernetes\na=2\n";
-    assert_snapshot!(properties(cloud), @"TK1308 3:1 the document applies only on a cloud platform, which a sync cannot detect");
+    assert_snapshot!(properties(cloud), @"TK1308 3:1 the document requires a cloud platform, which a sync cannot detect");
     assert_eq!(properties(&format!("{cloud}spring.profiles=dev\n")), "a = \"1\"");
     assert_snapshot!(properties("spring.profiles=dev\na=1\n"), @"TK1307 1:1 no key in the file applies to the mount's profiles");
 }
@@ -140,7 +140,7 @@ fn profile_after_a_comment_like_separator_is_rejected() {
     assert_snapshot!(properties("a=1\n#---\n# banner\n#---\na=2\n#----\nb=\\\n#---\n#---\nb=3"), @r#"
     a = "2"
     b = "3"
-    TK1360 5:1 the key a is repeated, and its last value is used
+    TK1360 5:1 duplicate key a; the last value is used
     "#);
 }
 
@@ -176,11 +176,11 @@ fn unbounded_or_invalid_aliases_are_rejected() {
         yaml("a: {<<: text}\n"),
         yaml("a: {<<: {b: 1}, <<: {b: 2}}\n"),
     ].join("\n"), @r#"
-    TK1371 7:10 the aliases up to here expand to more than 200000 keys and values or 16 MiB
-    TK1371 4:10 the aliases up to here expand to more than 200000 keys and values or 16 MiB
-    TK1307 257:14 it is nested more than 256 levels deep
-    TK0404 1:608 the path of this key has 1203 bytes; the limit is 1024
-    TK1371 1:11 the alias refers to a value that contains it
+    TK1371 7:10 the aliases up to this point expand to more than 200000 keys and values or 16 MiB
+    TK1371 4:10 the aliases up to this point expand to more than 200000 keys and values or 16 MiB
+    TK1307 257:14 the document is nested more than 256 levels deep
+    TK0404 1:608 the path of this key is 1203 bytes; the limit is 1024
+    TK1371 1:11 recursive aliases are not supported
     TK1307 3:4 the alias refers to an anchor of an earlier document
     TK1307 1:5 the merge key << requires a map or a list of maps
     a/b = "1"

@@ -129,7 +129,7 @@ fn names_are_read_in_the_declared_encoding() {
         messages(&before, &after)
     };
     assert!(said("windows-1251").starts_with("цвет: pint -> plong"));
-    assert_snapshot!(said("IBM855"), @"the schema: a.xml is in an unknown encoding. treekeeper cannot judge the effect on products.");
+    assert_snapshot!(said("IBM855"), @"the schema: a.xml uses an unknown encoding. treekeeper cannot determine the effect on products.");
 }
 
 #[test]

@@ -169,35 +169,35 @@ fn likely_harmful_changes_produce_specific_findings() {
         <!--S--> => <copyField source='body' dest='count'/><copyField source='id' dest='heading'/>
         <!--S--> => <field name='new' type='de' required='true'/><copyField source='id' dest='new'/>"#;
     assert_snapshot!(said(edits), @r#"
-    access: enum values were inserted, removed or moved. If products holds this field, Solr would misread the old values, and return wrong results.
+    access: enum values were inserted, removed or moved. If products holds this field, Solr would misread the old values and return wrong results.
     area: SpatialRecursivePrefixTreeFieldType -> RptWithGeometrySpatialField. If products holds this field, Solr would refuse new documents and fail queries on it.
     near: similarityFunction cosine -> euclidean. If products holds this field, Solr would refuse new documents and fail queries on it.
-    _root_: added. If products holds documents, Solr could duplicate old documents instead of updating them, and fail to delete them.
-    heading: rules.txt changed, which Solr reads at index time. Searches in products can miss old documents until you reindex them.
-    body: de.txt changed, which Solr reads at index time. Searches in products can miss old documents until you reindex them.
+    _root_: added. If products holds documents, Solr could duplicate old documents on update and fail to delete them.
+    heading: rules.txt (read at index time) changed. Searches in products can miss old documents until you reindex them.
+    body: de.txt (read at index time) changed. Searches in products can miss old documents until you reindex them.
     update chain "tidy": without RunUpdateProcessorFactory. products would accept updates through it and store nothing.
     update chain "tidy": in schemaless mode, but the schema is not mutable. products would refuse documents.
     at: not a field, but update chain "tidy" writes it. products would refuse documents.
     shop: not checked: update chain "tidy"
-    seen: given a default that its type cannot parse. products would refuse documents.
+    seen: defined with a default that its type cannot parse. products would refuse documents.
     shop: not checked: default of field "seen"
-    id: single-valued, but copyField can give it several values. products would refuse documents with several values.
+    id: single-valued, but copyField can write multiple values to it. products would refuse documents with multiple values.
     id: now neither stored nor in docValues. Searches in products would not return it, and atomic updates would erase it.
-    id: the uniqueKey, which a search across shards must read back, but is not stored. Requests to products that rely on it would fail.
+    id: the uniqueKey and is not stored, but a search across shards must retrieve it. Requests to products that rely on it would fail.
     bodi: not a field, but a suggester reads it. Requests to products that rely on it would fail.
     shop: not checked: suggester "titles"
-    bodi: not a field, but named in qf of p. Requests to products that rely on it would fail.
+    bodi: not a field but is referenced by qf in p. Requests to products that rely on it would fail.
     shop: not checked: qf of paramset "p"
-    cont: not a field, but named in df of /b. Requests to products that rely on it would fail.
+    cont: not a field but is referenced by df in /b. Requests to products that rely on it would fail.
     shop: not checked: df of handler "/b"
     id: defined twice. Solr would fail to load products.
     new: of the undefined type strnig. Solr would fail to load products.
-    gone: not a field, but named in a copyField. Solr would fail to load products.
+    gone: not a field, but a copyField references it. Solr would fail to load products.
     gone.txt: not in the configset, but a field type reads it. Solr would fail to load products.
     shop: not checked: query analyzer of type "de"
     body, id: new copyField to count, heading. Searches in products can miss old documents until you reindex them.
-    count, heading: single-valued, and now filled by copyField. products would refuse documents that also set them.
-    count: a number or date, but copyField gives it text. products would refuse documents whose text does not parse.
+    count, heading: single-valued and now populated by copyField. products would refuse documents that also set them.
+    count: a number or date, but copyField writes text to it. products would refuse documents whose text cannot be parsed.
     id: new copyField to new. Searches in products can miss old documents until you reindex them.
     "#);
 }

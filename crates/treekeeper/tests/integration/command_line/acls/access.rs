@@ -59,7 +59,7 @@ fn unwritable_znode_fails_the_sync_before_any_write() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     set_acl(&fixture, "/a/e", &[world(Permissions::ALL)]);
     assert_snapshot!(fixture.said(&["sync"]), @r#"
@@ -100,7 +100,7 @@ fn every_denial_is_reported() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a, creating in /a, deleting in /a, setting /a/b, setting /a/z; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -123,7 +123,7 @@ fn acl_entries_for_other_identities_do_not_grant_access() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a/c, setting /a/e, setting /a/g; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -151,7 +151,7 @@ fn unreadable_znode_fails_the_sync_before_any_write() {
     ");
     assert_snapshot!(said(&["tree"]), @"
     error[TK1104]: the tree is incomplete: no permission to read 1 znode
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     set_acl(&fixture, "/a/e", &[world(Permissions::ALL)]);
     assert_eq!(fixture.session().children("/a"), before);
@@ -168,15 +168,15 @@ fn unwritable_hosts_znode_fails_sync_stop_and_pause() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies writing /hosts; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     assert_snapshot!(fixture.refusal(&["stop"], 1), @"
-    error[TK1104]: permission denied when setting the version
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1104]: permission denied when setting the cluster version
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     assert_snapshot!(fixture.refusal(&["pause"], 1), @"
-    error[TK1104]: permission denied when setting the version
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1104]: permission denied when setting the cluster version
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -190,7 +190,7 @@ fn unwritable_state_znode_fails_the_sync_before_any_write() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies writing /treekeeper/state; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -202,7 +202,7 @@ fn sync_fails_without_permission_to_take_the_lock() {
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -212,12 +212,12 @@ fn denied_set_and_import_fail_without_writing() {
     set_acl(&fixture, "/a/e", &[looking()]);
     assert_snapshot!(fixture.refusal(&["set", "/a/e", "n=3"], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     let file = fixture.treekeeper.file("f.zk", "/a\n  /e\n    /new\n");
     assert_snapshot!(fixture.refusal(&["import", file.to_str().unwrap()], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e, creating in /a/e; nothing was written
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -328,15 +328,15 @@ fn configured_acl_keeps_the_hosts_znode_readable() {
     hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['ip:10.0.0.0/8:cdrwa', 'world:anyone:r']"), @r#"
-    error[TK1110]: acl in [auth] locks treekeeper out: it could not change or delete the znodes that it creates
-    hint: grant cdrwa to its identity, for example with "auth::cdrwa" and credentials
+    error[TK1110]: acl in [auth] would prevent treekeeper from changing or deleting the znodes that it creates
+    hint: grant cdrwa to treekeeper's identity, for example with "auth::cdrwa" and credentials
     "#);
     assert_snapshot!(refusal("['digest:bob:r', 'auth::cdrwa']"), @r#"
-    error[TK1110]: acl in [auth] has "digest:bob:r": the id for digest must be USER:HASH, as `getAcl` shows it
+    error[TK1110]: acl in [auth] has the invalid entry "digest:bob:r": the id for digest must be USER:HASH, as shown by `getAcl`
     hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['world:anyone:x']"), @r#"
-    error[TK1110]: acl in [auth] has "world:anyone:x": permissions must be letters from cdrwa
+    error[TK1110]: acl in [auth] has the invalid entry "world:anyone:x": permissions must be letters from cdrwa
     hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
 }
@@ -362,7 +362,7 @@ fn plan_and_sync_report_who_can_read_new_znodes() {
     assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);
     let doctor = fixture.treekeeper.run(&["doctor"]).stdout;
     let line = doctor.lines().find(|line| line.contains("new znodes"));
-    assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below /, only treekeeper can read them");
+    assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below /, readable only by treekeeper");
     assert_snapshot!(fixture.words(&fixture.treekeeper.run(&["sync"]).expect(0).stderr), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>

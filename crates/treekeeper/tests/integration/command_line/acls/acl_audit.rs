@@ -44,7 +44,7 @@ fn audit_reports_open_znodes_exposed_secrets_and_unreadable_znodes() {
             .stdout
     };
     assert_snapshot!(audit(&[], 2), @"
-    Warning: the enforcement of ACLs was not checked: the ACLs admit this machine without credentials.
+    Warning: ACL enforcement was not checked: the ACLs grant this machine access without credentials.
 
     Anyone can change these znodes:
       /: write, create-children, set-acl

@@ -112,14 +112,14 @@ fn enforce_mode_sets_acls_and_restore_reverts_them() {
         + digest:solr:r
     Plan: 0 to create, 1 to change, 0 to delete, 2 ACLs to set.
     Plan for commit <second short> "Edit" (branch main):
-    note: 2 znodes would be backed up first, for the old ACLs
+    note: 2 znodes would be backed up first, to preserve the old ACLs
     "#);
     assert_snapshot!(fixture.transcript("sync", 0), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 2 znodes in backup 2; `treekeeper restore 2` undoes the changes to them.
+    Saved 2 znodes in backup 2; `treekeeper restore 2` undoes the changes to the saved znodes.
     ~ /configs/a
     ~ /configs/a (ACL)
     ~ /configs/b (ACL)
@@ -184,13 +184,13 @@ fn rules_that_exceed_machine_policy_or_lock_treekeeper_out_are_refused() {
     });
     assert_snapshot!(said.join("\n"), @r#"
     refused[TK1022]: an [[acl.rule]] names the principal "slor", which [acl.principals] does not define
-    refused[TK1022]: an [[acl.rule]] names /hbase/**, which the commit does not define and `scope` in [acl] does not include
-    refused[TK1022]: an [[acl.rule]] names /treekeeper/**, which the commit does not define and `scope` in [acl] does not include
+    refused[TK1022]: an [[acl.rule]] names /hbase/**, which is neither defined by the commit nor included in `scope` in [acl]
+    refused[TK1022]: an [[acl.rule]] names /treekeeper/**, which is neither defined by the commit nor included in `scope` in [acl]
     refused[TK1022]: an [[acl.rule]] would give anyone the permissions `w` on /configs, which is outside `scope` in [acl]
     refused[TK1022]: an [[acl.rule]] would give anyone the permissions `cdwa` on /configs/new, which is outside `scope` in [acl]
-    refused[TK1023]: the ACL would lock treekeeper out of /configs: it would lack the permissions `a` (and 1 more like it)
-    refused[TK1023]: the ACL would lock treekeeper out of /configs: it would lack the permissions `cdrwa`
-    refused[TK1023]: the ACL of /configs/b cannot be changed: treekeeper lacks the permission `a` there
+    refused[TK1023]: the ACL would lock treekeeper out of /configs: the permissions `a` would be missing (and 1 more of the same kind)
+    refused[TK1023]: the ACL would lock treekeeper out of /configs: the permissions `cdrwa` would be missing
+    refused[TK1023]: the ACL of /configs/b cannot be changed: treekeeper does not have the permission `a` on that znode
     "#);
     assert_eq!(fixture.acl("/configs"), "anyone:r keeper:cdrwa v1");
 }
@@ -199,7 +199,7 @@ fn rules_that_exceed_machine_policy_or_lock_treekeeper_out_are_refused() {
 fn an_acl_that_the_server_rejects_leaves_no_marker() {
     let fixture = synced("mode = 'enforce'\nprincipals.odd = 'nosuch:scheme'\n");
     fixture.commit_with_settings("second", TREE, &rule("/configs", "self = 'cdrwa', odd = 'r'"));
-    assert_snapshot!(fixture.refused("sync", 1), @"error[TK1109]: the server refused an ACL of the rules: the server rejects the ACL");
+    assert_snapshot!(fixture.refused("sync", 1), @"error[TK1109]: the server refused an ACL from the rules: the ACL is invalid");
 }
 
 #[test]
@@ -270,7 +270,7 @@ fn removing_an_identity_from_the_self_principal_requires_adopt() {
         r#"["digest:ci","digest:keeper"]"#
     );
     fixture.configure_login("keeper", ENFORCE);
-    assert_snapshot!(fixture.refused("sync --repair", 3), @"refused[TK1023]: the sync would remove digest:ci from `self`, which earlier syncs have granted access");
+    assert_snapshot!(fixture.refused("sync --repair", 3), @"refused[TK1023]: the sync would remove digest:ci from `self`, revoking access that earlier syncs granted");
     fixture.transcript("sync --adopt", 0);
     assert_eq!(fixture.acl("/configs"), "keeper:cdrwa v1");
     // Restoring the ACLs from before an identity was added does not lock it out.
@@ -290,7 +290,7 @@ fn a_saved_plan_is_stale_once_an_acl_or_a_principal_has_changed() {
     assert!(
         fixture
             .transcript(&format!("apply {file}"), 7)
-            .contains("over ACL version 1")
+            .contains("at ACL version 1")
     );
     fixture.transcript(&format!("plan --out {file}"), 0);
     assert!(!std::fs::read_to_string(&file).unwrap().contains(&digest("solr")));
@@ -321,7 +321,7 @@ fn exported_acl_rules_produce_an_empty_plan() {
     paths = ["/configs/b/**"]
     grant = { anyone = "r", self = "cdrwa" }
 
-    # Add these to the machine configuration:
+    # Add these principals to the machine configuration:
     # [acl.principals]
     # solr = { file = "/etc/treekeeper/solr.acl" }  # contains "digest:solr:HASH"
     "#);
@@ -344,7 +344,7 @@ fn invalid_rules_and_principals_are_reported_without_leaking_passwords() {
     fixture.configure_login("keeper", "");
     said.push(fixture.refused("sync", 1));
     assert_snapshot!(said.join("\n"), @r#"
-    error[TK1110]: app in [acl.principals] is invalid: a digest must be digest:USER:HASH, with the Base64 hash and not the password
+    error[TK1110]: app in [acl.principals] is invalid: expected digest:USER:HASH, where HASH is the Base64 hash, not the password
     error[TK1110]: treekeeper.toml:3 in commit <first short>: the permissions of "self" must be letters from cdrwa
     "#);
 }

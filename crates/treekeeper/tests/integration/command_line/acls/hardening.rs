@@ -299,18 +299,18 @@ fn acl_harden_previews_applies_and_admits_a_new_host() {
     + /treekeeper/backups
 
     Not hardened: 2 znodes to create, 18 ACLs to change.
-    warning: each host that is online (web-1) loses access unless its identity is among the agents; it then counts as missing, and cannot report a failed deploy
-    warning: the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, and create it again with another ACL; keep `d` and `a` there for the syncers and the applications that need them
-    hint: `treekeeper acl harden --apply` sets them
+    warning: each host that is online (web-1) loses access unless its identity is among the agents; a host without access counts as missing and cannot report a failed deploy
+    warning: the ACL of / lets anyone delete a childless top-level znode, such as a lock or /hosts, and recreate it with another ACL; grant `d` and `a` on / only to the syncers and to applications that need these permissions
+    hint: `treekeeper acl harden --apply` sets these ACLs
     ");
     assert!(
         fixture
             .transcript("doctor", 1)
-            .contains("not as [acl.hardening] says")
+            .contains("not match [acl.hardening]")
     );
     assert!(fixture.transcript("acl harden --apply", 0).contains("Hardened: "));
     close_root(&fixture);
-    assert!(doctor(&fixture).contains("znodes have their ACLs"));
+    assert!(doctor(&fixture).contains("znodes have the expected ACLs"));
     assert!(fixture.transcript("audit", 0).contains("acl harden"));
 
     // The first agent keeps running, and does not know of the second.
@@ -379,9 +379,9 @@ fn invalid_principals_fail_hardening_without_changing_acls() {
         said
     };
     assert_snapshot!(refusal("syncers = ['solr']", 3), @"refused[TK1023]: hardening would lock this client out: its identity (digest:keeper, ip:127.0.0.1) is not among the syncers");
-    assert_snapshot!(refusal("agents = ['hots']", 1), @r#"error[TK1110]: agents in [acl.hardening] names "hots", which [acl.principals] does not define"#);
-    assert_snapshot!(refusal("agents = ['anyone']", 1), @"error[TK1110]: agents in [acl.hardening] would admit every client");
-    assert_snapshot!(refusal("agents = ['digest:web:password']", 1), @"error[TK1110]: agents in [acl.hardening] lists an identity; give it a name in [acl.principals], and list that");
+    assert_snapshot!(refusal("agents = ['hots']", 1), @r#"error[TK1110]: agents in [acl.hardening] lists "hots", which is not defined in [acl.principals]"#);
+    assert_snapshot!(refusal("agents = ['anyone']", 1), @"error[TK1110]: agents in [acl.hardening] would grant access to every client");
+    assert_snapshot!(refusal("agents = ['digest:web:password']", 1), @"error[TK1110]: agents in [acl.hardening] lists an identity; define a principal for it in [acl.principals], and list the principal's name");
     assert!(refusal("agents = ['odd']", 1).contains("ACL"));
 }
 
@@ -428,7 +428,7 @@ fn manually_hardened_cluster_stays_restricted_and_functional() {
     read /hosts/web-2
     read /treekeeper/roster/web-1
     ");
-    assert!(doctor(&fixture).contains("/treekeeper is closed, but anyone can read or change"));
+    assert!(doctor(&fixture).contains("/treekeeper is protected, but anyone can read or change"));
 
     configure(&fixture, &["web-1", "web-2"], "");
     for agent in [first_agent, second_agent] {

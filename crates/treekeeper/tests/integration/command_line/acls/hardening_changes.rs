@@ -177,7 +177,7 @@ fn reader_plan_reports_no_drift_below_an_unreadable_znode() {
     fixture.configure_login("reader", "");
     let plan = fixture.transcript("plan", 0);
     assert!(
-        !plan.contains("drift is kept") && plan.contains("/closed cannot be read, and is not checked"),
+        !plan.contains("drift is kept") && plan.contains("/closed cannot be read and is not checked"),
         "{plan}"
     );
 }

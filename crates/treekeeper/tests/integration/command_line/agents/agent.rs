@@ -83,7 +83,7 @@ fn failed_deploy_on_one_host_raises_all_stop() {
     deploying <first short>
     warning: <first short> could not be deployed: /bin/sh exited with code 3: no room left, password=•••
     the full output is in HOME/run/output.log
-    warning: raised ALL STOP, so no other host deploys this version
+    warning: raised ALL STOP, so no other host deploys this cluster version
     ");
     assert_eq!(web.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
     let status = fixture.treekeeper.run(&["status", "--exit-code"]).expect(5);
@@ -95,7 +95,7 @@ fn agent_once_exits_with_an_error_when_the_deploy_fails() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = machine(&fixture, "web-1", "exit 3");
     let failed = web.run(&["agent", "--once"]).expect(1);
-    let expected = "error: the version could not be deployed\n";
+    let expected = "error: the cluster version could not be deployed\n";
     assert!(failed.stderr.ends_with(expected), "{}", failed.stderr);
     assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 }

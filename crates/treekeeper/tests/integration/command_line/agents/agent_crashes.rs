@@ -250,7 +250,7 @@ fn agent_recreates_its_deleted_znode_and_duplicate_agent_is_rejected() {
     let other = configured(&fixture, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
     let refused = other.run(&["agent", "--once"]).expect(6);
     let last = refused.stderr.lines().next_back().unwrap_or_default();
-    assert_eq!(last, "error: another agent is running: it holds /hosts/web-1");
+    assert_eq!(last, "error: another agent is running and holds /hosts/web-1");
     assert_eq!(owner(&fixture, "web-1"), session);
     // Deleted by hand, it is there again with the next deploy at the latest.
     fixture.session().delete("/hosts/web-1");
@@ -350,7 +350,8 @@ fn offline_canary_still_deploys_first() {
     fixture.configure("[hosts]\ncanary = ['canary']\n");
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     fixture.said(&["sync"]);
-    Foreground::start_with_messages(&other, &["agent"]).line_with("the canary canary deploys it first");
+    Foreground::start_with_messages(&other, &["agent"])
+        .line_with("the canary canary must deploy this version first");
 }
 
 #[test]

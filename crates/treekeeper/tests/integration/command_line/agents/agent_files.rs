@@ -81,7 +81,7 @@ fn agent_renders_files_before_the_deploy() {
     let plan = web.run(&["agent", "--dry-run"]).expect(0).stdout;
     assert_snapshot!(words(&fixture, &web, &plan), @"
     web-1         runs <second>
-    would deploy  nothing: it is up to date
+    would deploy  nothing: the host is up to date
     ");
 }
 
@@ -98,8 +98,8 @@ fn failed_file_check_keeps_the_old_file_and_fails_the_deploy() {
     assert_snapshot!(words(&fixture, &web, &failed.stderr), @"
     deploying <second short>
     warning: <second short> could not be deployed: HOME/shop.conf failed its check: /bin/sh exited with code 1
-    warning: raised ALL STOP, so no other host deploys this version
-    error: the version could not be deployed
+    warning: raised ALL STOP, so no other host deploys this cluster version
+    error: the cluster version could not be deployed
     ");
     assert_eq!(
         (text(&web, "shop.json"), text(&web, "shop.conf")),
@@ -203,23 +203,23 @@ fn invalid_agent_config_is_rejected_before_host_registration() {
     ];
     assert_snapshot!(lines.concat(), @r#"
     error[TK1110]: [agent] has no `deploy` command
-    hint: set the program that deploys a version: deploy = ["/usr/local/bin/deploy"]; it reads the version from TREEKEEPER_VERSION
-    error[TK1110]: [agent] names the command /nowhere/deploy, which does not exist
-    hint: use the path of a program that this user can execute; it is started without a shell
-    error[TK1110]: [agent] names the command no-such-program, which does not exist
-    hint: use the path of a program that this user can execute; it is started without a shell
-    error[TK1110]: lock in [agent] is "shop", not a path such as "/shop"
-    error[TK1110]: metrics in [agent] is "0.0.0.0:9110", not a loopback address such as "127.0.0.1:9110"
-    error[TK1110]: HOME/x in [[agent.file]] is from "shop", which is not a znode below /
+    hint: set the program that deploys the cluster version: deploy = ["/usr/local/bin/deploy"]; the program reads that version from TREEKEEPER_VERSION
+    error[TK1110]: [agent] specifies the command /nowhere/deploy, which does not exist
+    hint: specify the path of a program that this user can execute; the program is started without a shell
+    error[TK1110]: [agent] specifies the command no-such-program, which does not exist
+    hint: specify the path of a program that this user can execute; the program is started without a shell
+    error[TK1110]: lock in [agent] must be a path such as "/shop", not "shop"
+    error[TK1110]: metrics in [agent] must be a loopback address such as "127.0.0.1:9110", not "0.0.0.0:9110"
+    error[TK1110]: HOME/x in [[agent.file]] has the invalid source "shop"; expected a znode path below /
     error[TK1110]: HOME/x in [[agent.file]] has no `template`
-    error[TK1110]: HOME/x in [[agent.file]] has a `template`, but its format does not use one
-    error[TK1110]: HOME/x in [[agent.file]] has the mode "999", not an octal mode such as "0640"
+    error[TK1110]: HOME/x in [[agent.file]] has a `template`, but its format does not support templates
+    error[TK1110]: HOME/x in [[agent.file]] has the invalid mode "999"; expected an octal mode such as "0640"
     error: HOME/shop.jinja:2: syntax error: unexpected end of block
     error: HOME/shop.jinja:1: unknown filter: filter shout is unknown
     error: cannot read HOME/none.jinja: No such file or directory (os error 2)
     error[TK1110]: two [[agent.file]] sections write HOME/x
     "#);
     let nested = configured(&fixture, "web/1", "deploy = ['true']");
-    assert_snapshot!(nested.run(&["agent", "--once"]).expect(1).stderr, @r#"error[TK1110]: host in [agent] is "web/1": character U+002F is not allowed in a znode name"#);
+    assert_snapshot!(nested.run(&["agent", "--once"]).expect(1).stderr, @r#"error[TK1110]: invalid host "web/1" in [agent]: character U+002F is not allowed in a znode name"#);
     assert_eq!(fixture.session().children("/hosts"), Vec::<String>::new());
 }

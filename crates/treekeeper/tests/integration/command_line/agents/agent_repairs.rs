@@ -46,7 +46,7 @@ fn deleted_file_is_restored_from_the_deployed_data() {
     remove(&web, "shop.env");
     assert_snapshot!(words(&fixture, &web, &web.stdout(&["agent", "--dry-run"])), @"
     web-1         runs <first>
-    would deploy  nothing: it is up to date
+    would deploy  nothing: the host is up to date
     would write   HOME/shop.env
     would run     /bin/sh -c ! test -e HOME/refuse
     would run     /bin/sh -c echo reloaded >> HOME/ran
@@ -173,11 +173,11 @@ fn agent_check_rejects_unusable_paths_and_scripts() {
         "deploy = ['HOME/script']".to_owned(),
     ];
     assert_snapshot!(keys.map(|keys| said(&keys)).join("\n"), @r#"
-    error[TK1110]: cannot write HOME/directory: it is not a regular file
+    error[TK1110]: cannot write HOME/directory: the destination is not a regular file
     error[TK1110]: cannot write HOME/script/below: not a directory
     error[TK1110]: cannot write HOME/circle: too many levels of symbolic links
     error[TK1110]: two [[agent.file]] sections write HOME/link
-    error[TK1110]: [agent] names the command HOME/script, whose interpreter "/bin/sh\r" does not exist
+    error[TK1110]: [agent] specifies the command HOME/script, whose interpreter "/bin/sh\r" does not exist
     "#);
 }
 
@@ -205,7 +205,7 @@ fn an_agent_waits_for_the_first_sync() {
     let web = configured(&fixture, "web-1", "deploy = ['true']");
     let said = web.run(&["agent", "--once"]).expect(1).stderr;
     assert!(
-        said.contains("nothing was deployed: /hosts has no version yet"),
+        said.contains("nothing was deployed: /hosts has no cluster version yet"),
         "{said}"
     );
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);

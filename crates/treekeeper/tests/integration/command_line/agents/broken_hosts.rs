@@ -51,9 +51,9 @@ fn draining_a_broken_new_host_unblocks_its_role() {
 
     assert_snapshot!(advice(&fixture), @"
     ALL STOP: host new cannot deploy <first short>: /bin/sh exited with code 1: disk full.
-    next      repair new, and then lift the stop: `treekeeper resume`
-    next      or stop the agent of new, and drain it before you resume: `treekeeper hosts drain new`
-    next      if new is gone for good, remove it instead: `treekeeper hosts remove new`
+    next      repair new, then lift the stop: `treekeeper resume`
+    next      or stop the agent on new and drain the host before you resume: `treekeeper hosts drain new`
+    next      if new is permanently out of service, remove the host instead: `treekeeper hosts remove new`
     ");
     assert!(!fixture.printed(&["history"]).contains("failed"));
 
@@ -97,10 +97,10 @@ fn status_blames_the_host_when_the_rollback_also_fails() {
     std::fs::remove_file(hang).unwrap();
     wait("the stop", || fixture.version().is_null());
     assert_snapshot!(advice(&fixture), @r#"
-    ALL STOP: the deployed commit has failed, and is still live.
+    ALL STOP: the deployed commit failed and is still live.
     cause     the deploy failed on web-2; 1 host succeeded
     next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
-    next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
+    next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
     "#);
 
@@ -164,8 +164,8 @@ fn missing_host_blocks_convergence_until_it_is_drained() {
     );
     assert_snapshot!(advice(&fixture), @"
     Converging: 0 of 1 hosts at <first short>, 1 missing.
-    next      start the agent of gone again, or else drain it: `treekeeper hosts drain gone`
-    next      if gone is gone for good, remove it instead: `treekeeper hosts remove gone`
+    next      restart the agent on gone, or drain the host: `treekeeper hosts drain gone`
+    next      if gone is permanently out of service, remove the host instead: `treekeeper hosts remove gone`
     ");
 
     fixture.run("hosts drain gone").expect(0);

@@ -42,7 +42,7 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
       host web-1 is missing, last seen at TIME
       host web-2 is missing, last seen at TIME
     hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
-    hint: list them: `treekeeper hosts`
+    hint: list the hosts: `treekeeper hosts`
     hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     let before = fixture.freeze_tree();
@@ -56,10 +56,10 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
       host web-1 is missing since TIME
       host web-2 is missing since TIME
     hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
-    hint: list them: `treekeeper hosts`
+    hint: list the hosts: `treekeeper hosts`
     hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
-    assert_snapshot!(fixture.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: nothing waits for it while it is offline.");
+    assert_snapshot!(fixture.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: deployments do not wait for it while it is offline.");
     assert_snapshot!(fixture.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
     assert_snapshot!(fixture.printed(&["hosts"]), @"
     No host is online.
@@ -77,8 +77,8 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converging: 0 of 1 hosts at <second short>, 1 missing.
     state     converging
-    next      start the agent of web-1 again, or else drain it: `treekeeper hosts drain web-1`
-    next      if web-1 is gone for good, remove it instead: `treekeeper hosts remove web-1`
+    next      restart the agent on web-1, or drain the host: `treekeeper hosts drain web-1`
+    next      if web-1 is permanently out of service, remove the host instead: `treekeeper hosts remove web-1`
     deployed  <second short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     host      web-1  missing since TIME
@@ -108,7 +108,7 @@ fn sync_is_refused_without_listed_hosts_or_the_minimum_host_count() {
     INFO ZK Version: <first>
     refused[TK1018]: host web-1 is missing
     refused[TK1018]: 0 hosts are online, but at least 1 are required
-    hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`)
+    hint: start the agents of the offline hosts, or require fewer hosts in [hosts] (`list`, `min`)
     hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     assert_snapshot!(fixture.printed(&["hosts"]), @"
@@ -124,8 +124,8 @@ fn invalid_host_commands_and_gate_settings_are_rejected() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/hosts/web-1", b"{}");
     assert_snapshot!(fixture.refusal(&["hosts", "remove", "web-1"], 1), @r#"
-    error: host "web-1" is online, and would be added to the roster again
-    hint: stop its agent first
+    error: cannot remove host "web-1": the host is online and would rejoin the roster
+    hint: stop the host's agent first
     "#);
     assert_snapshot!(fixture.refusal(&["hosts", "drain", "web-1"], 1), @r#"
     error[TK1106]: host "web-1" is not on the roster

@@ -13,7 +13,7 @@ fn foreign_hosts_znode_is_rejected_and_left_unchanged() {
     fixture.session().create("/hosts", b"10.0.0.1,10.0.0.2");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1114]: /hosts holds data that is not a JSON object
-    hint: if it belongs to another program, set `path` in [hosts] to another znode; otherwise set the version with `treekeeper resume VERSION`
+    hint: if the znode belongs to another program, set `path` in [hosts] to another znode; otherwise, set the cluster version with `treekeeper resume VERSION`
     ");
     let doctor = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
     let finding: Vec<&str> = doctor
@@ -23,7 +23,7 @@ fn foreign_hosts_znode_is_rejected_and_left_unchanged() {
         .collect();
     assert_snapshot!(finding.join("\n"), @"
     fail     cluster       /hosts holds data that is not a JSON object
-             fix: if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run
+             fix: if the znode belongs to another program, set `path` in [hosts] to a different znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     fixture.configure(OURS);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -65,7 +65,7 @@ fn hosts_path_is_read_from_the_cluster_state() {
     assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
-    refused[TK1016]: this cluster keeps its hosts at /web-hosts, but this configuration uses /hosts
+    refused[TK1016]: this cluster's hosts znode is /web-hosts, but this configuration uses /hosts
     hint: use the repository and the settings of the earlier syncs
     hint: or deploy <third short>, which takes over the cluster: `treekeeper sync --revision <third short> --adopt`
     ");
@@ -83,12 +83,12 @@ fn hosts_path_cannot_be_nested_reserved_or_defined_in_a_tree_file() {
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <first>
     INFO ZK Version: initial
-    error[TK1010]: /web-hosts is the hosts znode, and cannot be defined in a tree file
+    error[TK1010]: /web-hosts is the hosts znode and cannot be defined in a tree file
     ");
     let said = |config: &str| {
         fixture.configure(config);
         fixture.refusal(&["status"], 1)
     };
-    assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is invalid: it is not a top-level znode, such as /hosts");
-    assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is invalid: it belongs to treekeeper, ZooKeeper or a lock");
+    assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is invalid: expected a top-level znode, such as /hosts");
+    assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is invalid: the znode is reserved for treekeeper, ZooKeeper or a lock");
 }

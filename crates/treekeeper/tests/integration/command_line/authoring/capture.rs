@@ -97,7 +97,7 @@ fn capture_writes_drift_to_the_defining_layer() {
     created /crm/new (already in the working copy)
     deleted /crm/old (already in the working copy)
     Captured 11 znodes in 7 files.
-    warning: envs/prod/shop.yaml contains something that looks like a secret; check it before you commit it
+    warning: envs/prod/shop.yaml may contain a secret; check the file before you commit it
     hint: review the changes with `git status` and `git diff`, then commit and push them
     ");
     assert_eq!(fixture.freeze(), live, "capture only reads ZooKeeper");
@@ -165,14 +165,14 @@ fn capture_lists_skipped_drift_and_preserves_uncommitted_edits() {
     created /configs/c.log (trees/solr/c.log)
     created /configs/file/child (trees/solr/file, trees/solr/file/.znode-data, trees/solr/file/child)
     Captured 3 znodes in 5 files.
-    warning: git ignores trees/solr/c.log: add it with `git add --force`
-    warning: /config/shop/binary was created, but cannot be captured: its data is not UTF-8
+    warning: git ignores trees/solr/c.log: add the file with `git add --force`
+    warning: /config/shop/binary was created, but cannot be captured: the znode's data is not UTF-8
     warning: /configs/.git was created, but cannot be captured: git cannot store a file with this name
-    warning: /configs/a.xml was changed, but cannot be captured: /configs/a.xml is not well-formed XML: there is no complete root element
-    warning: /configs/b.txt was changed, but cannot be captured: the working copy has a different change to it, which is not deployed
+    warning: /configs/a.xml was changed, but cannot be captured: /configs/a.xml is not well-formed XML: the root element is missing or incomplete
+    warning: /configs/b.txt was changed, but cannot be captured: the working copy has a different, undeployed change to this znode
     error[TK1150]: the drift of 4 znodes was not captured
-    hint: `treekeeper diff` shows it; edit the files manually
-    hint: `--take-live` replaces the working copy's side of a conflict by the live value
+    hint: run `treekeeper diff` to see the drift, then edit the files manually
+    hint: `--take-live` replaces the working copy's side of a conflict with the live value
     ");
     let text = |name: &str| fs::read_to_string(file(name)).unwrap();
     assert_eq!(text("shop.yaml"), "# Mine\na: 2\nb: mine\n");
@@ -202,7 +202,7 @@ fn capture_lists_skipped_drift_and_preserves_uncommitted_edits() {
     );
     assert_snapshot!(fixture.refusal(&["capture"], 1), @"
     error[TK1151]: HOME is not in a clone of a git repository
-    hint: clone the repository, and run the command there
+    hint: clone the repository and run the command in the clone
     ");
 }
 
@@ -254,12 +254,12 @@ fn export_warns_about_each_file_with_a_secret() {
         run(&fixture, ".", &arguments, 0).stderr
     });
     assert_snapshot!(said.concat(), @"
-    warning: files/db.password contains something that looks like a secret; check it before you commit it
-    warning: files/more/long contains something that looks like a secret; check it before you commit it
-    warning: files/more/security.json contains something that looks like a secret; check it before you commit it
-    warning: keys.yaml contains something that looks like a secret; check it before you commit it
-    warning: app.zk contains something that looks like a secret; check it before you commit it
-    warning: values/app/more/long contains something that looks like a secret; check it before you commit it
+    warning: files/db.password may contain a secret; check the file before you commit it
+    warning: files/more/long may contain a secret; check the file before you commit it
+    warning: files/more/security.json may contain a secret; check the file before you commit it
+    warning: keys.yaml may contain a secret; check the file before you commit it
+    warning: app.zk may contain a secret; check the file before you commit it
+    warning: values/app/more/long may contain a secret; check the file before you commit it
     ");
     let json = run(
         &fixture,
@@ -284,5 +284,8 @@ fn capture_warns_when_the_clone_lacks_the_deployed_commit() {
         .treekeeper
         .run_in(&other.path(), &["capture", "--dry-run"])
         .stderr;
-    assert!(said.contains("this clone lacks the deployed commit"), "{said}");
+    assert!(
+        said.contains("this clone does not contain the deployed commit"),
+        "{said}"
+    );
 }

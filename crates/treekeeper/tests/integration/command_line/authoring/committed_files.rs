@@ -80,8 +80,8 @@ fn ineffective_rules_and_globs_produce_warnings() {
     };
     let synced = warnings(&fixture.said(&["sync"]));
     assert_snapshot!(synced.join("\n"), @"
-    warning: treekeeper.toml:13: {yml,yaml} is not a supported wildcard, and matches only itself [TK0585]
-    warning: treekeeper.toml:21: ? is not a supported wildcard, and matches only itself [TK0585]
+    warning: treekeeper.toml:13: {yml,yaml} is not a supported wildcard and is matched literally [TK0585]
+    warning: treekeeper.toml:21: ? is not a supported wildcard and is matched literally [TK0585]
     warning: treekeeper.toml:10: this [[validate]] rule matches only znodes without data, such as directories [TK0581]
     warning: treekeeper.toml:17: this [[validate]] rule excludes every znode that it matches [TK0581]
     warning: treekeeper.toml:15: the schema s.json accepts every value [TK0581]

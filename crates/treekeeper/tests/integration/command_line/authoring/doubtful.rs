@@ -28,14 +28,14 @@ fn validate_prints_warnings_and_succeeds() {
     )]);
     let output = treekeeper.run(&["validate", "trees"]).expect(0);
     assert_snapshot!(output.stderr, @"
-    warning[TK0501]: this is a property called /region, not a znode
+    warning[TK0501]: this line defines a property named /region, not a znode
      --> trees/a.zk:2:3
       |
     2 |   /region='eu'
       |   ^^^^^^^
-      = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
+      = help: for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash
 
-    warning[TK0502]: this is evaluated as arithmetic
+    warning[TK0502]: this value is evaluated as arithmetic
      --> trees/a.zk:3:12
       |
     3 |   window = 9-17
@@ -68,16 +68,16 @@ fn a_directory_without_tree_files_is_an_error() {
     let said = |treekeeper: &Treekeeper| treekeeper.run(&["validate", "trees"]).expect(1).stderr;
     assert_snapshot!(said(&treekeeper), @"
     error[TK1210]: no tree files in trees
-    hint: pass their directory; tree files end in .zk or .zkx, in lower case
+    hint: pass the directory that contains the tree files; file names must end in .zk or .zkx (lowercase)
     ");
     treekeeper.file("trees/Overlay.ZKX", "/a\n");
     assert_snapshot!(said(&treekeeper), @"
     error[TK1210]: no tree files in trees: Overlay.ZKX is not read
-    hint: pass their directory; tree files end in .zk or .zkx, in lower case
+    hint: pass the directory that contains the tree files; file names must end in .zk or .zkx (lowercase)
     ");
     treekeeper.file("trees/a.zk", "/a\n");
     let output = treekeeper.run(&["validate", "trees"]).expect(0);
-    assert_snapshot!(output.stderr, @"warning: trees/Overlay.ZKX is ignored: tree files end in .zk or .zkx, in lower case");
+    assert_snapshot!(output.stderr, @"warning: trees/Overlay.ZKX is ignored: a tree file's extension must be .zk or .zkx, in lowercase");
 }
 
 #[test]
@@ -88,11 +88,11 @@ fn sync_without_tree_files_fails() {
     INFO VCS Version: <empty>
     INFO ZK Version: initial
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
-    hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
+    hint: pass the directory that contains the tree files with `--path`; tree file names must end in lowercase `.zk` or `.zkx`
     ");
     assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
-    hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
+    hint: pass the directory that contains the tree files with `--path`; tree file names must end in lowercase `.zk` or `.zkx`
     ");
     // Where an earlier commit had some, they were lost.
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
@@ -112,14 +112,14 @@ fn lfs_pointer_or_merge_conflict_is_reported_as_a_single_error() {
       |
     1 | version https://git-lfs.github.com/spec/v1
       | ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-      = help: commit the file itself: remove its pattern from .gitattributes, and add it again
+      = help: commit the file itself: remove its pattern from .gitattributes, and add the file again
 
     error: found 1 error in the files
     ");
     let sides = "/b\n  n = 1\n<<<<<<< HEAD\n  /c\n||||||| 1a2b3c4\n=======\n  /c\n    x = 1\n  n = 2\n>>>>>>> topic\n  ?\n";
     treekeeper.file("trees/b.zk", sides);
     assert_snapshot!(treekeeper.run(&["validate", "trees/b.zk"]).expect(1).stderr, @"
-    error[TK0117]: the file contains an unresolved merge conflict; the rest of it was not read
+    error[TK0117]: the file contains an unresolved merge conflict; the rest of the file was not read
      --> trees/b.zk:3:1
       |
     3 | <<<<<<< HEAD
@@ -139,6 +139,6 @@ fn resolve_error_names_the_missing_znode() {
     let fixture = Fixture::new();
     fixture.session().create("/a", br#"{"l ->":"/b/c"}"#);
     fixture.session().create("/b", b"");
-    assert_snapshot!(fixture.refusal(&["resolve", "/a/l"], 1), @"error[TK1118]: there is no znode /a/l: it links to /b/c, which does not exist");
+    assert_snapshot!(fixture.refusal(&["resolve", "/a/l"], 1), @"error[TK1118]: there is no znode /a/l: the path links to /b/c, which does not exist");
     assert_snapshot!(fixture.refusal(&["resolve", "/b/x/y"], 1), @"error[TK1106]: there is no znode /b/x/y: /b/x does not exist");
 }

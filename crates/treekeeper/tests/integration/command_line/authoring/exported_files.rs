@@ -61,9 +61,9 @@ fn export_with_mount_produces_an_empty_plan() {
     let fixture = solr();
     assert_snapshot!(export(&fixture, &["--layout", "files", "--mount", "/configs", "solr"]), @"
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
     Exported 5 files to solr; mounted at /configs in treekeeper.toml.
-    hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'solr/** -text' >> .gitattributes`
+    hint: some files have CRLF line endings, which git may convert; to preserve them, run `echo 'solr/** -text' >> .gitattributes`
     ");
     assert_snapshot!(files(&fixture.repository.path().join("solr")).join("\n"), @"
     _default/empty
@@ -126,34 +126,34 @@ fn export_layout_reports_invalid_arguments_and_unsupported_znodes() {
     ].join("\n"), @"
     error: --layout requires a znode below the root, such as /configs
 
-    refused[TK1303]: /live_nodes is the runtime state of a running system, and syncing it from git would overwrite that system's changes
+    refused[TK1303]: /live_nodes holds the runtime state of another system; a sync from git would overwrite that system's changes
 
-    error: --mount writes treekeeper.toml in the working directory, so the files must be below it
-    hint: run the command in the directory of the tree files, and export into a subdirectory
+    error: --mount writes treekeeper.toml in the working directory, so the files must be inside that directory
+    hint: run the command in the directory that contains the tree files, and export to a subdirectory
 
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
     warning: /configs/shop/.git is omitted: git cannot store a file with this name
     error[TK1138]: nothing was exported: 1 znode cannot be written as a tree file
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
     Exported 5 files to x; mounted at /configs in treekeeper.toml.
-    hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'x/** -text' >> .gitattributes`
+    hint: some files have CRLF line endings, which git may convert; to preserve them, run `echo 'x/** -text' >> .gitattributes`
     warning: /configs/shop/.git is omitted: git cannot store a file with this name
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
-    error[TK1209]: x is not empty: its files would become znodes too
-    hint: choose a new directory, or empty this one: rm -r x
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
+    error[TK1209]: x is not empty: the existing files would also become znodes
+    hint: choose a new directory, or delete the existing directory with `rm -r x`
 
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
-    error[TK1304]: treekeeper.toml already mounts something else at /configs
-    hint: remove that mount, or correct its `from`
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
+    error[TK1304]: treekeeper.toml already has a different mount at /configs
+    hint: remove the existing mount, or correct its `from`
     ");
 }
 

@@ -114,7 +114,7 @@ fn export_omits_and_reports_unrepresentable_znodes() {
         .create("/solr/large", "x".repeat(1_045_000).as_bytes());
     let exported = fixture.treekeeper.run(&["export", "/solr"]).expect(1);
     assert_snapshot!(exported.stderr, @"
-    warning: /solr/large is omitted: the znode's data has 1045000 bytes; the limit is 1040000
+    warning: /solr/large is omitted: the znode's data is 1045000 bytes; the limit is 1040000
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
@@ -147,7 +147,7 @@ fn tree_and_export_continue_past_unreadable_znodes() {
     /z
       n = 1
     error[TK1104]: the tree is incomplete: no permission to read 2 znodes
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     let json = fixture.treekeeper.run(&["tree", "--json"]).expect(1);
     assert_eq!(
@@ -162,13 +162,13 @@ fn tree_and_export_continue_past_unreadable_znodes() {
       n = 1
     /z
       n = 1
-    warning: /a/b is omitted: its ACL does not allow reading it
-    warning: /token is omitted: its ACL does not allow reading it
+    warning: /a/b is omitted: the znode's ACL denies read access
+    warning: /token is omitted: the znode's ACL denies read access
     error[TK1138]: the export is incomplete: 2 znodes omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
     assert_snapshot!(fixture.treekeeper.run(&["tree", "/token"]).expect(1).stderr, @"
     error[TK1104]: ZooKeeper denies reading /token
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }

@@ -76,7 +76,7 @@ fn fmt_check_prints_a_diff_without_writing() {
     ");
     assert_snapshot!(output.stderr, @r"
     error: 1 of 2 files not in canonical form
-    hint: run the same command without `--check` to format them
+    hint: to format the files, run the same command without `--check`
     ");
     assert_eq!(text(&treekeeper, "trees/a.zk"), UNTIDY);
     let output = treekeeper.run(&["fmt", "--check", "--json", "trees"]).expect(2);
@@ -181,7 +181,7 @@ fn fmt_formats_stdin_to_stdout() {
        1 - /a\u{20}\u{20}
          + /a
     ");
-    assert_snapshot!(piped(&treekeeper, &["fmt", "--json", "-"], TIDY).expect(64).stderr, @"error: - prints the formatted text, and cannot be combined with --json");
+    assert_snapshot!(piped(&treekeeper, &["fmt", "--json", "-"], TIDY).expect(64).stderr, @"error: formatting standard input (-) cannot be combined with --json");
 }
 
 #[test]
@@ -270,6 +270,6 @@ fn fmt_help_shows_examples() {
     A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are
     rejected, as they are in a commit.
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }

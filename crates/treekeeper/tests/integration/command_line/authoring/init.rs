@@ -106,19 +106,19 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /dubbo/config/mapping             written by Dubbo's providers
 
     Managed, but not validated:
-      /dubbo/config/dubbo/shop.configurators  it is not a valid rule of Dubbo; the rule excludes it
+      /dubbo/config/dubbo/shop.configurators  the data is not a valid Dubbo rule; the validation rule excludes this znode
 
     Excluded because they contain secrets (see [ownership] in treekeeper.toml):
-      /config/shop,prod/db/password  its name, place or content marks it as a secret
+      /config/shop,prod/db/password  the name, location or content indicates a secret
       /configs/shop/db.properties    line 1: password=•••
       /security.json                 line 1: {"authentication":{"credentials":•••
 
-    To manage one of these:
-      1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: treekeeper export --layout files --mount /config/shop,prod/db/password adopted/config-shop,prod-db-password
-      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).
-      3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.
+    To manage one of these znodes:
+      1. Delete the znode's line from [ownership] in treekeeper.toml, then export the znode, as in: treekeeper export --layout files --mount /config/shop,prod/db/password adopted/config-shop,prod-db-password
+      2. If the data is secret, encrypt the file with age or sops and delete the plaintext. Set the mount's `from` to the encrypted file, and add an [[encrypted]] rule (docs/secure/secrets.md).
+      3. Otherwise, commit the file unchanged. To make `init` adopt the znode, list its path in `not_secret` of [secrets] in the machine configuration.
 
-    To reload Solr's collections after a sync, add this to the machine configuration, with your URL:
+    To reload Solr's collections after a sync, add this section to the machine configuration, with your URL:
       [solr]
       url = "http://localhost:8983/solr"
     "#);
@@ -130,7 +130,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     # A sync keeps the changes of other clients, and is refused if a commit conflicts with them.
     on_drift = "never-overwrite"
 
-    # ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a [health] check.
+    # ClickHouse reloads a change immediately. A rejected configuration is only logged, so add a [health] check.
     [[mount]]
     at = "/clickhouse/config"
     from = "clickhouse/config"
@@ -149,14 +149,14 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     from = "spring"
     layout = "leaves"
 
-    # Solr takes a change when its collections are reloaded, which [solr] in the machine configuration does.
+    # Solr applies a change when its collections are reloaded; [solr] in the machine configuration automates the reload.
     [[mount]]
     at = "/configs"
     from = "solr/configs"
     layout = "files"
     directory_files = true
 
-    # Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change.
+    # Dubbo applies rules immediately. It reads dubbo.properties only at startup, so restart the application after you change that file.
     [[mount]]
     at = "/dubbo/config"
     from = "dubbo/config"
@@ -196,7 +196,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     paths = ["/dubbo/config/**/*.configurators"]
     format = "yaml"
     schema = "dubbo/schemas/configurators.json"
-    # These are invalid, and not checked.
+    # These znodes are invalid and are not checked.
     exclude = [
       "/dubbo/config/dubbo/shop.configurators",
     ]
@@ -275,7 +275,7 @@ fn init_handles_chroots_and_preserves_existing_files() {
     Not managed:
       /kafka                                Kafka's runtime state
       /solr/live_nodes                      Solr's runtime state
-      /config/shop/hosts[*]*                a member of this list is left out; adopt it only as a whole
+      /config/shop/hosts[*]*                an item of this list is excluded; adopt the list only as a whole
       /solr/configs/._designer_*            written by Solr's APIs
       /solr/configs/*/configoverlay.json    written by Solr's APIs
       /solr/configs/*/params.json           written by Solr's APIs
@@ -286,12 +286,12 @@ fn init_handles_chroots_and_preserves_existing_files() {
       /app/s*                line 1: password=•••
       /config/shop/hosts[0]  line 1: https://•••
 
-    To manage one of these:
-      1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: treekeeper export --layout files --mount '/app/s*' adopted/app-s-
-      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).
-      3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.
+    To manage one of these znodes:
+      1. Delete the znode's line from [ownership] in treekeeper.toml, then export the znode, as in: treekeeper export --layout files --mount '/app/s*' adopted/app-s-
+      2. If the data is secret, encrypt the file with age or sops and delete the plaintext. Set the mount's `from` to the encrypted file, and add an [[encrypted]] rule (docs/secure/secrets.md).
+      3. Otherwise, commit the file unchanged. To make `init` adopt the znode, list its path in `not_secret` of [secrets] in the machine configuration.
 
-    To reload Solr's collections after a sync, add this to the machine configuration, with your URL:
+    To reload Solr's collections after a sync, add this section to the machine configuration, with your URL:
       [solr]
       url = "http://localhost:8983/solr"
     "#);
@@ -307,7 +307,9 @@ fn init_handles_chroots_and_preserves_existing_files() {
         .run_in(&fixture.repository.path(), &["init"])
         .expect(1);
     assert!(
-        again.stderr.contains("already exists; nothing was written"),
+        again
+            .stderr
+            .contains("treekeeper.toml exists; nothing was written"),
         "{}",
         again.stderr
     );

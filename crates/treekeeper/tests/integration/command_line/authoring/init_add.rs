@@ -68,10 +68,10 @@ fn suggested_commands_adopt_only_application_configuration() {
       /seata  znodes/seata (files, 2 znodes)
 
     Not managed:
-      /jobs  it looks like an application's state: /jobs/report/instances/a is ephemeral
-      /till  it looks like an application's state: /till/leader/a is ephemeral
+      /jobs  the subtree appears to be an application's state: /jobs/report/instances/a is ephemeral
+      /till  the subtree appears to be an application's state: /till/leader/a is ephemeral
 
-    These parts of an application's state look like configuration. To adopt one:
+    These parts of an application's state appear to be configuration. To adopt one:
       treekeeper init --add /jobs/report/config
       treekeeper init --add /till/config
     ");
@@ -101,7 +101,7 @@ fn suggested_commands_adopt_only_application_configuration() {
 fn adding_runtime_state_warns_and_ignores_frequently_written_znodes() {
     let fixture = Fixture::new();
     applications(&fixture);
-    assert_snapshot!(add(&fixture, "/till").expect(0).stderr, @"warning: the files include /till, although it looks like an application's state: /till/leader/a is ephemeral");
+    assert_snapshot!(add(&fixture, "/till").expect(0).stderr, @"warning: the files include /till, although the subtree appears to be an application's state: /till/leader/a is ephemeral");
     let settings = read(&fixture, "treekeeper.toml");
     assert!(
         settings.contains(CAREFUL) && settings.contains("\"/till/counters/receipt\","),
@@ -141,7 +141,7 @@ fn init_add_rejects_runtime_state_secrets_and_managed_subtrees() {
         ("/hosts", 3, "is reserved"),
         ("/db/password", 3, "contains a secret"),
         ("/apps/shop", 3, "is already managed"),
-        ("/apps/shop/port", 3, "is already managed as a part of /apps/shop"),
+        ("/apps/shop/port", 3, "is already managed as part of /apps/shop"),
         ("/apps", 3, "contains /apps/shop"),
         ("/nowhere", 1, "does not exist"),
         ("/", 64, "below the root"),
@@ -189,7 +189,7 @@ fn init_add_keeps_the_existing_drift_policy_and_warns() {
         add(&fixture, "/db")
             .expect(0)
             .stderr
-            .contains("lacks `on_drift = \"never-overwrite\"`")
+            .contains("does not set `on_drift = \"never-overwrite\"`")
     );
     assert!(!read(&fixture, "treekeeper.toml").contains("on_drift"));
     expect_idle_sync(&fixture);
@@ -311,10 +311,10 @@ fn export_warns_about_runtime_state_and_sets_never_overwrite() {
     let fixture = Fixture::new();
     applications(&fixture);
     assert_snapshot!(run(&fixture, "export --layout files --mount /till till").expect(0).stderr, @"
-    warning: the files include /till, although it looks like an application's state: /till/leader/a is ephemeral
-    warning: the files include /till/counters/receipt, although it looks like an application's state: it was rewritten 60 times
-    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
-    warning: till/config/password contains something that looks like a secret; check it before you commit it
+    warning: the files include /till, although the subtree appears to be an application's state: /till/leader/a is ephemeral
+    warning: the files include /till/counters/receipt, although the subtree appears to be an application's state: the znode was rewritten 60 times
+    hint: a sync can revert an application's writes: remove the application's znodes from the files and list them in `ignore` of [ownership], or run `treekeeper init --add PATH` to adopt only the configuration
+    warning: till/config/password may contain a secret; check the file before you commit it
     Exported 6 files to till; mounted at /till in treekeeper.toml.
     ");
     assert_eq!(read(&fixture, "till/counters/receipt"), "1");
@@ -398,7 +398,7 @@ fn secret_in_an_archive_is_reported_with_its_member() {
     fixture.session().create("/app/bundle.tar", &tar);
     let said = init(&fixture);
     assert!(
-        said.contains("its member conf/db.properties contains a secret"),
+        said.contains("conf/db.properties in this archive contains a secret"),
         "{said}"
     );
 }

@@ -83,8 +83,8 @@ fn init_excludes_runtime_state_of_known_applications_at_any_depth() {
       /otter                                Canal's runtime state
       /rpc/org.Shop                         Dubbo's registry
       /search/eu/live_nodes                 Solr's runtime state
-      /search/eu/security.json              Solr's placeholder, which its Security API fills
-      /team                                 treekeeper manages it through a chroot
+      /search/eu/security.json              the znode is a placeholder that Solr's Security API fills
+      /team                                 treekeeper manages this subtree through a chroot
       /topo                                 Storm's runtime state
       /rpc/config/mapping                   written by Dubbo's providers
       /search/eu/configs/._designer_*       written by Solr's APIs
@@ -161,12 +161,12 @@ fn init_reports_unknown_runtime_state_with_an_adoption_command() {
       /mixed  znodes/mixed.yaml (leaves, 5 znodes)
 
     Not managed:
-      /cursors     it looks like an application's state: /cursors/a was rewritten 60 times
-      /elected     it looks like an application's state: /elected/leader is ephemeral
-      /packed      it looks like an application's state: /packed/a holds binary data
-      /mixed/runs  it looks like an application's state: it was rewritten 60 times
+      /cursors     the subtree appears to be an application's state: /cursors/a was rewritten 60 times
+      /elected     the subtree appears to be an application's state: /elected/leader is ephemeral
+      /packed      the subtree appears to be an application's state: /packed/a contains binary data
+      /mixed/runs  the subtree appears to be an application's state: the znode was rewritten 60 times
 
-    To adopt a subtree that only looks like an application's state:
+    To adopt a subtree that was mistaken for an application's state:
       treekeeper init --add /cursors
       treekeeper init --add /elected
       treekeeper init --add /packed
@@ -221,8 +221,8 @@ fn init_excludes_malformed_files_from_validation_rules() {
       /app  znodes/app (files, 4 znodes)
 
     Managed, but not validated:
-      /app/caches.xml  it is not well-formed XML; the rule excludes it
-      /app/b.json      it is not valid JSON; there is no rule for /app/**/*.json
+      /app/caches.xml  the data is not well-formed XML; the validation rule excludes this znode
+      /app/b.json      the data is not valid JSON; there is no validation rule for /app/**/*.json
     ");
     fixture.repository.commit_index("adopted");
     fixture.said(&["sync"]);
@@ -261,7 +261,7 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
             .expect(0)
             .stdout;
         assert!(
-            said.contains("/in/motto  it holds data that treekeeper decrypted"),
+            said.contains("/in/motto  the znode contains data that treekeeper decrypted"),
             "{said}"
         );
         let staged = fixture

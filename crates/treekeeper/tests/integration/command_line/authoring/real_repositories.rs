@@ -45,7 +45,7 @@ fn a_sparse_checkout_needs_only_the_mounted_files() {
         plan()
             .expect(1)
             .stderr
-            .contains("the sparse checkout lacks app/mode")
+            .contains("the sparse checkout does not include app/mode")
     );
 
     repository.git(&[

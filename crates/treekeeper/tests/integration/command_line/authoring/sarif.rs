@@ -170,7 +170,7 @@ fn sarif_includes_rules_locations_and_messages() {
         "text": "A node can set each property only once. A type after the node's name sets the `type` property."
       },
       "help": {
-        "text": "TK0106 duplicate-property: a property is defined twice\n\nA node can set each property only once. A type after the node's name sets the\n`type` property.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: remove one of the two definitions.\n"
+        "text": "TK0106 duplicate-property: a property is defined twice\n\nA node can set each property only once. A type after the node's name sets the `type` property.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: remove one of the two definitions.\n"
       },
       "id": "TK0106",
       "name": "duplicate-property",

@@ -195,8 +195,8 @@ fn validate_help_matches_snapshot() {
     Arguments:
       [PATH]...
               Tree files and the repository file, or their directory; several directories are layered in
-              order [default: the current directory, or its nearest parent in the clone that has such
-              files]
+              order [default: the nearest directory with such files, from the current directory up to
+              the clone's root]
 
     Options:
           --format <FORMAT>
@@ -219,7 +219,7 @@ fn validate_help_matches_snapshot() {
     Exit codes: 0 no errors (warnings are allowed), 1 errors. `treekeeper explain CODE` explains an
     error.
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 
@@ -276,7 +276,7 @@ fn invalid_settings_are_reported_with_their_position() {
       |
     2 | protect = ['/a', 'roles/**']
       |                  ^^^^^^^^^^
-      = help: correct the repository file, and check it with `treekeeper validate`
+      = help: correct the repository file, then check the file with `treekeeper validate`
 
     error: found 1 error in the files
     "#);
@@ -296,7 +296,7 @@ fn invalid_settings_are_reported_with_their_position() {
       |
     1 | [delete
       |        ^
-      = help: correct the repository file, and check it with `treekeeper validate`
+      = help: correct the repository file, then check the file with `treekeeper validate`
 
     error: found 1 error in the files
     ");

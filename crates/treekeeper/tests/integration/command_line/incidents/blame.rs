@@ -121,12 +121,12 @@ fn blame_reports_drift_and_undeployed_changes() {
     };
     assert_snapshot!(live(&["/crm", "threads"]), @"
     synced  <second> by MACHINE at TIME
-    live    differs: `treekeeper diff` shows the drift, and how to repair it
+    live    differs: `treekeeper diff` shows the drift and how to repair it
     ");
     fixture.session().delete("/crm/data");
     assert_snapshot!(live(&["/crm/data", "n"]), @"
     synced  <second> by MACHINE at TIME
-    live    missing: `treekeeper diff` shows how to repair it
+    live    missing: `treekeeper diff` shows how to repair the znode
     ");
     let third = fixture.commit("third", &[("a.zk", BASE), ("o.zkx", "/crm\n  threads = 3\n")]);
     assert_snapshot!(live(&["/crm", "threads", "--revision", &third]), @"
@@ -143,11 +143,11 @@ fn blame_explains_znodes_not_defined_in_git() {
     fixture.session().create("/crm/extra", b"{\"x\":1}");
     fixture.session().create_ephemeral("/crm/providers/a", b"{}");
     fixture.treekeeper.run(&["set", "/crm", "colour='red'"]).expect(0);
-    assert_snapshot!(printed(&["/scratch"]), @"No file in <second short> defines /scratch: it is not managed, so treekeeper never writes it.");
-    assert_snapshot!(printed(&["/crm/extra"]), @"No file in <second short> defines /crm/extra: it was created outside git: `treekeeper plan` shows whether the next sync deletes it.");
-    assert_snapshot!(printed(&["/crm/providers/a"]), @"No file in <second short> defines /crm/providers/a: it is an ephemeral znode of session 0xSESSION, and disappears with that session.");
-    assert_snapshot!(printed(&["/hosts"]), @"No file in <second short> defines /hosts: it is reserved for treekeeper, hosts or locks.");
-    assert_snapshot!(printed(&["/crm", "colour"]), @"No file in <second short> sets colour of /crm. It was set outside git, and `treekeeper plan` shows whether the next sync removes it.");
+    assert_snapshot!(printed(&["/scratch"]), @"No file in <second short> defines /scratch: the znode is not managed, so treekeeper never writes it.");
+    assert_snapshot!(printed(&["/crm/extra"]), @"No file in <second short> defines /crm/extra: the znode was created outside git; `treekeeper plan` shows whether the next sync deletes it.");
+    assert_snapshot!(printed(&["/crm/providers/a"]), @"No file in <second short> defines /crm/providers/a: the znode is ephemeral and will be deleted when session 0xSESSION ends.");
+    assert_snapshot!(printed(&["/hosts"]), @"No file in <second short> defines /hosts: the znode is reserved for treekeeper, hosts or locks.");
+    assert_snapshot!(printed(&["/crm", "colour"]), @"No file in <second short> sets colour of /crm. The property was set outside git; `treekeeper plan` shows whether the next sync removes it.");
     assert_snapshot!(printed(&["/scratch", "--json"]), @r#"
     {
       "codes": [],
@@ -162,7 +162,7 @@ fn blame_explains_znodes_not_defined_in_git() {
     "#);
     fixture.commit("none", &[("b.zk", "/b\n")]);
     fixture.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it.");
+    assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined the znode; `treekeeper plan --prune-roots` shows how to delete it.");
 }
 
 #[test]
@@ -170,14 +170,14 @@ fn blame_fails_for_nonexistent_znodes_and_properties() {
     let fixture = fixture();
     assert_snapshot!(fixture.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(fixture.refusal(&["blame", "/crm", "colour"], 1), @r"
-    error[TK1119]: /crm has no property colour, either in the files or live
-    hint: list its properties with `treekeeper blame /crm`
+    error[TK1119]: /crm has no property colour in the files or in the live tree
+    hint: list the znode's properties with `treekeeper blame /crm`
     ");
     assert_snapshot!(fixture.refusal(&["blame", "crm"], 64), @r#"error: "crm" is not a valid znode path: it does not start with /"#);
     let wrong = fixture.commit("wrong", &[("a.zk", "/crm\n  n = \n")]);
     assert_snapshot!(fixture.refusal(&["blame", "/crm", "--revision", &wrong], 1), @r"
     error: the tree files of <wrong short> have 1 error
-    hint: list them with `treekeeper plan --revision <wrong short>`
+    hint: list the errors with `treekeeper plan --revision <wrong short>`
     ");
     let empty = Fixture::new();
     empty.commit("only", &[("a.zk", BASE)]);

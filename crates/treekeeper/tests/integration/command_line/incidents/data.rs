@@ -74,14 +74,14 @@ fn set_changes_only_the_given_properties() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["set", "/app", "threads=4", "colour='red'"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /app is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
     assert_snapshot!(fixture.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
     assert_snapshot!(fixture.said(&["set", "/app/main", "port = 1"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
-    note: /db is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /db is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.printed(&["get", "/db"]), @r#"{"port":1}"#);
@@ -91,7 +91,7 @@ fn set_changes_only_the_given_properties() {
 fn set_rejects_reserved_znodes_and_invalid_input() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.refusal(&["set", "/hosts", "version='x'"], 3), @"
-    refused[TK1010]: the version cannot be set as a property
+    refused[TK1010]: the cluster version cannot be set as a property
     hint: use `treekeeper stop`, `resume VERSION` or `pause`
     ");
     assert_snapshot!(fixture.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and cannot be edited");
@@ -129,7 +129,7 @@ fn ln_creates_links_at_the_given_path() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["ln", "/db/one", "/app/first"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /app is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     fixture.said(&["ln", "/db/", "/app/one"]);
@@ -137,11 +137,11 @@ fn ln_creates_links_at_the_given_path() {
     assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"far =>":"/db port","first ->":"/db/one","main ->":"/db","name":"x","one ->":"/db/one","relative ->":"../db","threads":3,"type":"service"}"#);
     assert_snapshot!(fixture.printed(&["resolve", "/app/first"]), @"/db/one");
     assert_snapshot!(fixture.printed(&["resolve", "/app/relative/one"]), @"/db/one");
-    assert_snapshot!(fixture.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target must not be empty or contain spaces");
-    assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" is not a link path: expected a znode path, a slash and the link's name"#);
+    assert_snapshot!(fixture.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target must not be empty and must not contain spaces");
+    assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" is not a valid link path: expected a znode path, a slash and the link's name"#);
     assert_snapshot!(fixture.refusal(&["ln", "/db", "/nowhere/x"], 1), @r"
     error[TK1106]: there is no znode /nowhere
-    hint: create it first, or correct the path
+    hint: create the znode first, or correct the path
     ");
     assert_snapshot!(fixture.refusal(&["ln", "/db", "/hosts-lock/x"], 3), @"refused[TK1010]: /hosts-lock is reserved and cannot be edited");
 }
@@ -199,13 +199,13 @@ fn import_deletes_only_with_trim_and_within_imported_subtrees() {
     assert_eq!(fixture.freeze(), before);
     assert_snapshot!(fixture.said(&["import", file]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /app is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 1 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(fixture.session().children("/app"), ["new", "web"]);
     assert_snapshot!(fixture.said(&["import", file, "--trim"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /app is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 0 changed, 1 deleted in 1 transaction.
     ");
     assert_eq!(fixture.session().children("/app"), ["new"]);
@@ -259,17 +259,17 @@ fn import_has_the_same_gates_as_sync() {
     assert_snapshot!(import("/x\n", &[], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: see the cause of the stop, and how to lift it: `treekeeper status`
+    hint: see why the cluster is stopped and how to lift the stop: `treekeeper status`
     ");
     assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: see the cause of the stop, and how to lift it: `treekeeper status`
+    hint: see why the cluster is stopped and how to lift the stop: `treekeeper status`
     ");
     assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/l"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: see the cause of the stop, and how to lift it: `treekeeper status`
+    hint: see why the cluster is stopped and how to lift the stop: `treekeeper status`
     ");
 }
 
@@ -281,11 +281,11 @@ fn import_enforces_the_delete_limit() {
     let file = file.to_str().unwrap();
     assert_snapshot!(fixture.refusal(&["import", file, "--trim"], 3), @"
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
+    hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow the deletions once
     ");
     assert_snapshot!(fixture.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
     Saved 30 znodes in backup 2; `treekeeper restore 2` restores the data.
-    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /a is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 0 changed, 30 deleted in 1 transaction.
     ");
 }
@@ -356,8 +356,8 @@ fn tree_and_resolve_support_json_output() {
 fn export_prints_a_hint_when_it_includes_reserved_znodes() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/agent-locks", b"");
-    let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove that part, or \
-     export one top-level znode at a time, such as `treekeeper export /crm`\n";
+    let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove those lines, or \
+     export one top-level znode at a time, for example with `treekeeper export /crm`\n";
     assert_eq!(fixture.said(&["export"]), hint);
     assert_eq!(fixture.said(&["export", "--output", "all.zk"]), hint);
     assert_eq!(fixture.said(&["export", "-q"]), "");

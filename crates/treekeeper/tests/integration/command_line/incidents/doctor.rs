@@ -67,13 +67,13 @@ fn doctor_passes_on_a_never_synced_cluster() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(reported(&fixture, &[], 0), @"
-    ok repository: fetched <first short> in N ms; it has 1 tree file
+    ok repository: fetched <first short> in N ms; the commit has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
     ok cluster: never synced: the first sync creates the znodes it needs
     ok access: the ACLs allow full access to /, /hosts, /treekeeper and 1 top-level znode
     warning open ACLs: anyone can change / | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
-    ok new znodes: anyone can read and change them
+    ok new znodes: readable and writable by anyone
     ok quotas: none on managed top-level znodes
     ok lock style: zktools
     ok syncers: no other syncer found
@@ -86,15 +86,15 @@ fn doctor_passes_on_a_never_synced_cluster() {
 fn doctor_passes_on_a_synced_cluster() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     assert_snapshot!(reported(&fixture, &[], 0), @"
-    ok repository: fetched <first short> in N ms; it has 1 tree file
+    ok repository: fetched <first short> in N ms; the commit has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
-    ok cluster: the state is readable and manages 1 top-level znode
+    ok cluster: the state is readable and lists 1 top-level znode
     ok access: the ACLs allow full access to /, /hosts, /treekeeper and 1 top-level znode
     warning open ACLs: anyone can change /a, /, /hosts, /treekeeper, /treekeeper/state and 1 more | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
-    ok new znodes: anyone can read and change them
+    ok new znodes: readable and writable by anyone
     ok quotas: none on managed top-level znodes
-    ok lock style: zktools, like earlier syncs
+    ok lock style: zktools, as in earlier syncs
     ok syncers: no other syncer found
     ok clock: no znode has a timestamp in the future
     ok request size: the server accepts 524288 bytes, the size of the largest transaction
@@ -126,10 +126,10 @@ fn doctor_fails_on_conditions_that_block_a_sync() {
     let lines = reported(&fixture, &["--lock", "kazoo"], 1);
     let ill: Vec<&str> = lines.lines().filter(|line| !line.starts_with("ok ")).collect();
     assert_snapshot!(ill.join("\n"), @r#"
-    fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     warning open ACLs: anyone can change /, /hosts, /treekeeper, /treekeeper/state, /hosts-lock | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
-    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt --lock kazoo` once no other syncer uses the old lock
-    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | `treekeeper lock show --lock kazoo` lists it; if it is no longer needed, remove it with `lock break`
+    fail lock style: earlier syncs used the zktools lock, but this configuration uses the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt --lock kazoo` once no other syncer uses the old lock
+    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | `treekeeper lock show --lock kazoo` lists the entry; if it is no longer needed, remove it with `lock break`
     "#);
 }
 
@@ -162,10 +162,10 @@ fn doctor_warns_about_other_syncers() {
     };
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(line(&reported(&fixture, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
+    assert_snapshot!(line(&reported(&fixture, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists the syncers; the lock prevents concurrent syncs");
     lock.release();
     fixture.session().create("/hosts-lock", b"");
-    assert_snapshot!(line(&reported(&fixture, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
+    assert_snapshot!(line(&reported(&fixture, &[], 0)), @r#"warning syncers: /hosts-lock exists: another syncer may be using the kazoo lock, which does not exclude a sync that holds the zktools lock | set `lock = "both"` until the other syncer is retired, then delete that syncer's lock znode"#);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn doctor_warns_about_quotas() {
     bare.create(&format!("{base}/zookeeper_stats"), b"count=1,bytes=7");
     let lines = reported(&fixture, &[], 0);
     let line = lines.lines().find(|line| line.contains(" quotas: "));
-    assert_snapshot!(line.unwrap_or_default(), @r"warning quotas: /a (limits count=1000,bytes=-1\u{1b}[31m; used count=1,bytes=7) | a sync that exceeds a hard limit is refused: check with `zkCli.sh listquota PATH`");
+    assert_snapshot!(line.unwrap_or_default(), @r"warning quotas: /a (limits count=1000,bytes=-1\u{1b}[31m; used count=1,bytes=7) | a sync that exceeds a hard limit is refused; check the quota with `zkCli.sh listquota PATH`");
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn doctor_fails_when_transactions_exceed_the_server_request_limit() {
     fixture.configure("[limits]\njute_maxbuffer = 3000000\n");
     let lines = reported(&fixture, &[], 1);
     let line = lines.lines().find(|line| line.contains(" request size: "));
-    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 2998976 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
+    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 2998976 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise jute.maxbuffer on every server");
 }
 
 #[test]
@@ -218,12 +218,12 @@ fn doctor_reports_an_unresponsive_server_without_hanging() {
         .filter(|line| !line.starts_with("ok       git "))
         .collect();
     assert_snapshot!(lines.join("\n"), @"
-    warning  repository  not configured: sync, plan and drift detection need a repository
+    warning  repository  not configured: sync, plan and drift detection require a repository
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree --config k.toml` needs neither
     warning  server      SERVER accepts connections but does not respond
-             fix: check its log, restart it, or remove it from the connection string (--zookeeper)
+             fix: check the server's log, restart the server, or remove it from the connection string (--zookeeper)
     fail     session     cannot reach ZooKeeper at SERVER: no response within 1 s
-             fix: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
+             fix: check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); if the server requires TLS, configure [auth.tls]
     1 ok, 2 warnings, 1 failure.
     ");
 }
@@ -238,7 +238,7 @@ fn doctor_reports_a_missing_git_executable() {
     assert_snapshot!(lines.join("\n"), @"
     fail     git           cannot find the git command
              fix: install git, or add its directory to PATH
-    warning  repository    not configured: sync, plan and drift detection need a repository
+    warning  repository    not configured: sync, plan and drift detection require a repository
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }
@@ -262,7 +262,7 @@ fn git_timeout_hint_appears_only_when_that_timeout_expired() {
     assert!(blame.contains("`treekeeper plan --branch main`"), "{blame}");
     for said in [doctor, blame] {
         assert!(
-            said.contains("only 10 seconds") && !said.contains("git_timeout"),
+            said.contains("limited to 10 seconds") && !said.contains("git_timeout"),
             "{said}"
         );
     }

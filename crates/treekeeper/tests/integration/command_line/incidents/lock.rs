@@ -167,7 +167,7 @@ fn lock_show_reports_both_lock_styles() {
     let other = shown(&fixture, &["lock", "show"]);
     assert!(
         other.contains(
-            "The kazoo lock is held. This configuration takes the zktools lock and does not wait for this one."
+            "The kazoo lock is held. This lock is ignored, because this configuration uses the zktools lock."
         ),
         "{other}"
     );
@@ -182,7 +182,7 @@ fn lock_break_removes_a_manually_created_candidate() {
     let before = fixture.freeze();
     assert_snapshot!(fixture.said(&["lock", "break", "by-hand--0000000000"]), @r"
     Removed /ZktoolsLocks/,hosts/by-hand--0000000000: the zktools lock is free.
-    note: it was created manually; other tools that rely on it do not recheck the lock, so make sure that none is running
+    note: the candidate was created manually; make sure that no tool that relies on it is running, because such tools do not recheck the lock
     ");
     let mut after = before;
     after.remove(&path);
@@ -209,13 +209,13 @@ fn lock_break_removes_holders_and_waiters_by_path() {
     let then = candidate(br#"{"by":"ada@web-2","pid":43}"#);
     assert_snapshot!(fixture.said(&["lock", "break", &waits]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
-    note: treekeeper on jim@web-1 (process 42) was waiting for the lock, and now gives up
+    note: treekeeper on jim@web-1 (process 42) was waiting for the lock and will stop waiting
     ");
     let holder = fixture.session().children(QUEUE);
     let holder = holder.iter().find(|name| !then.ends_with(name.as_str())).unwrap();
     assert_snapshot!(fixture.said(&["lock", "break", holder]), @"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
-    note: it was held by another tool, which does not recheck its lock and may still write; make sure that it has exited
+    note: the lock was held by another tool, which does not recheck its lock and may still write; make sure that the tool has exited
     ");
     assert_snapshot!(fixture.printed(&["lock", "break", &then, "--json"]), @r#"
     {
@@ -250,7 +250,7 @@ fn lock_break_reports_the_treekeeper_process_that_held_the_lock() {
         .set(&path, br#"{"by":"jim\u001b[31m@web-1","pid":42}"#);
     assert_snapshot!(fixture.said(&["lock", "break", &path]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is free.
-    note: it was held by treekeeper on jim\u{1b}[31m@web-1 (process 42): if that process is still running, its next transaction fails and it writes nothing more; the next sync finishes any incomplete work
+    note: the lock was held by treekeeper on jim\u{1b}[31m@web-1 (process 42), which stops at its next transaction if it is still running; the next sync finishes any incomplete work
     ");
 }
 
@@ -262,8 +262,8 @@ fn lock_break_removes_only_lock_candidates() {
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
     assert_snapshot!(fixture.refusal(&["lock", "break", "/a"], 64), @"
-    error[TK1130]: /a is not a lock entry: those are directly below /ZktoolsLocks/,hosts and /hosts-lock
-    hint: `treekeeper lock show` lists them
+    error[TK1130]: /a is not a lock entry: lock entries are direct children of /ZktoolsLocks/,hosts and /hosts-lock
+    hint: `treekeeper lock show` lists the lock entries
     ");
     for other in [
         "/ZktoolsLocks",
@@ -280,8 +280,8 @@ fn lock_break_removes_only_lock_candidates() {
         fixture.refusal(&["lock", "break", other], 64);
     }
     assert_snapshot!(fixture.refusal(&["lock", "break", "0123456789abcdef0123456789abcdef-lock--0000000009"], 1), @"
-    error[TK1130]: no lock has an entry HEX-lock--SEQUENCE; nothing was removed
-    hint: it may have been released; `treekeeper lock show` lists the current entries
+    error[TK1130]: lock entry HEX-lock--SEQUENCE does not exist; nothing was removed
+    hint: the entry may have been released; `treekeeper lock show` lists the current entries
     ");
     // kazoo does not count it, so it blocks nobody and is no candidate.
     fixture.refusal(&["lock", "break", "/hosts-lock/junk"], 1);
@@ -314,7 +314,7 @@ fn lock_break_rejects_a_candidate_with_children() {
     fixture.session().create(&format!("{path}/child"), b"");
     assert_snapshot!(fixture.refusal(&["lock", "break", "by-hand--0000000000"], 1), @"
     error[TK1130]: by-hand--0000000000 has children, so it is not a lock entry; nothing was removed
-    hint: inspect them with `zkCli.sh ls /ZktoolsLocks/,hosts/by-hand--0000000000`, then remove them with `zkCli.sh deleteall /ZktoolsLocks/,hosts/by-hand--0000000000`
+    hint: inspect the children with `zkCli.sh ls /ZktoolsLocks/,hosts/by-hand--0000000000`, then remove the entry and its children with `zkCli.sh deleteall /ZktoolsLocks/,hosts/by-hand--0000000000`
     ");
 }
 
@@ -329,7 +329,7 @@ fn lock_break_requires_a_full_path_for_an_ambiguous_name() {
     }
     assert_snapshot!(fixture.refusal(&["lock", "break", "x__lock__0000000000"], 1), @"
     error[TK1130]: both locks have an entry x__lock__0000000000
-    hint: pass its full path, as printed by `treekeeper lock show`
+    hint: pass the entry's full path, as printed by `treekeeper lock show`
     ");
     fixture.said(&["lock", "break", "/hosts-lock/x__lock__0000000000"]);
     assert_eq!(fixture.session().children(QUEUE).len(), 1);
@@ -417,7 +417,7 @@ fn lock_break_help_matches_snapshot() {
       -h, --help
               Print help (see a summary with '-h')
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
     assert_snapshot!(first_lines(&Treekeeper::offline().stdout(&["lock", "--help"])), @"
     Show or break the cluster lock
@@ -444,7 +444,7 @@ fn lock_break_help_matches_snapshot() {
       -h, --help
               Print help (see a summary with '-h')
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 

@@ -41,7 +41,7 @@ fn branch_plan_names_the_post_merge_flag_without_suggesting_a_sync() {
     fixture.commit_tree("/app\n");
     for text in reviews(&fixture) {
         assert!(
-            text.contains("after the merge needs `--allow-delete 2`"),
+            text.contains("after the merge requires `--allow-delete 2`"),
             "{text}"
         );
         assert!(!text.contains("treekeeper sync"), "{text}");
@@ -171,10 +171,10 @@ fn status_suggests_a_plan_before_unpinning_when_the_failed_change_remains() {
     fixture.run("rollback 1").expect(0);
     fixture.commit_tree("/app\n  v = 'bad'\n  other = 1\n");
     let status = fixture.run("status --fetch").stdout;
-    assert!(status.contains("if it brings back"), "{status}");
+    assert!(status.contains("first"), "{status}");
     assert_eq!(offered(&status, ""), ["plan"]);
 
     fixture.commit_value("fixed");
     let status = fixture.run("status --fetch").stdout;
-    assert!(!status.contains("if it brings back"), "{status}");
+    assert!(!status.contains("first"), "{status}");
 }

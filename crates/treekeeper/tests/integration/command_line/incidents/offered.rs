@@ -254,15 +254,15 @@ fn suggested_command_combines_all_overrides_with_user_flags() {
     insta::assert_snapshot!(fixture.both(&fixture.treekeeper.run(&typed).expect(5)), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    It would also be blocked by:
+    The operation would also be blocked by:
       - [TK1003] history was rewritten: <second short> does not descend from the deployed commit <first short>
       - [TK1028] git and ZooKeeper differ at /app, and no deployed commit shows which side changed
         /app, from ZooKeeper (-) to git (+):
             ~ n = 7 -> 2
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: to keep the live value, copy it into the repository and commit
-    hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that it lacks and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
+    hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that are not in the target commit's history and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
     ");
 }
 

@@ -23,14 +23,14 @@ fn resume_lifts_a_stop() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
-    ALL STOP: no sync runs.
+    ALL STOP: syncs are blocked.
     hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(version(&fixture), json!(null));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, by MACHINE since TIME: fire.
     state     stopped
-    next      once its cause is resolved, lift the stop: `treekeeper resume`
+    next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
@@ -74,9 +74,9 @@ fn resume_after_an_agent_stop_restores_the_deployed_commit() {
         .session()
         .set("/hosts", br#"{"version":null,"why":"disk"}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
-    next      once its cause is resolved, lift the stop: `treekeeper resume`
+    next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
@@ -101,7 +101,7 @@ fn resume_accepts_only_a_valid_version_argument() {
     }
     assert_snapshot!(fixture.refusal(&["resume", "127"], 1), @r#"
     error[TK1205]: "127" is not a commit that was deployed to this cluster
-    hint: pass the full id of another commit; without an argument, `treekeeper resume` restores the version from before the stop
+    hint: to use another commit, pass its full id; without an argument, `treekeeper resume` restores the cluster version from before the stop
     "#);
     let other = "0123456789012345678901234567890123456789";
     assert_snapshot!(fixture.refusal(&["resume", other], 1), @"
@@ -112,17 +112,17 @@ fn resume_accepts_only_a_valid_version_argument() {
     let blind = Treekeeper::without_repository(fixture.connect());
     assert_snapshot!(fixture.both(&blind.run(&["resume", other, "--force"])), @"
     Resumed at HEX.
-    warning: the live tree is still at <first short>, the last deployed commit; the next sync updates it
+    warning: the live tree is still at <first short>, the last deployed commit; the next sync updates the tree
     ");
     assert_eq!(version(&fixture), json!(other));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    The version has been changed manually.
+    The cluster version was changed manually.
     state     unknown
-    next      see what the next sync would do: `treekeeper plan`
+    next      preview the next sync: `treekeeper plan`
     next      check the repository and the servers: `treekeeper doctor`
     version   HEX
     deployed  <first short> "Edit" by MACHINE at TIME
-              the version has since been changed manually
+              the cluster version was later changed manually
     drift     unknown: HEX is not a branch, tag or commit of the repository
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     problem   the tree cannot be compared: HEX is not a branch, tag or commit of the repository
@@ -150,9 +150,9 @@ fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
-    next      once its cause is resolved, lift the stop: `treekeeper resume`
+    next      once the cause is resolved, lift the stop: `treekeeper resume`
     sync      out-of-sync: a sync is incomplete
     deployed  <first short> "Edit"
     applying  HEX, 3 of 9 batches applied
@@ -161,8 +161,8 @@ fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"
-    Resumed, but the tree is incomplete until the next sync finishes it.
-    3 of 9 batches of 012345678901 were applied: `treekeeper status` shows how to finish it.
+    Resumed, but the tree is incomplete until the next sync finishes.
+    3 of 9 batches of 012345678901 were applied: `treekeeper status` shows how to finish the sync.
     ");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
@@ -192,23 +192,23 @@ fn stop_blocks_the_first_sync() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
-    next      see what the next sync would do: `treekeeper plan`
+    next      preview the next sync: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     ");
     assert_snapshot!(fixture.said(&["stop"]), @"
-    ALL STOP: no sync runs.
+    ALL STOP: syncs are blocked.
     hint: `treekeeper resume initial` lifts the stop
     ");
     assert_eq!(version(&fixture), json!(null));
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
-    refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <first short>, which lifts ALL STOP: `treekeeper sync --revision <first short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["resume"], 1), @"
-    error[TK1117]: no previous version is recorded
+    error[TK1117]: no previous cluster version is recorded
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     assert_snapshot!(fixture.said(&["resume", "initial"]), @"Resumed at initial.");
@@ -225,7 +225,7 @@ fn a_pause_ends_with_the_next_sync() {
     Paused: hosts will not deploy, and the next sync does not wait for them.
     state     paused
     paused    host deploys by MACHINE since TIME
-    next      end the pause of the hosts: `treekeeper resume`
+    next      end the pause of host deploys: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
@@ -257,9 +257,9 @@ fn a_pause_does_not_lift_a_stop() {
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.refusal(&["pause"], 5), @"
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
-    hint: `treekeeper status` shows the cause of the stop, and how to lift it
+    hint: `treekeeper status` shows why the cluster is stopped and how to lift the stop
     ");
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: the cluster was paused before the stop, and is paused again.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: the cluster is paused again, as it was before the stop.");
     assert_eq!(
         version(&fixture),
         json!(false),
@@ -275,8 +275,8 @@ fn resume_on_a_running_cluster_changes_nothing() {
     let before = version(&fixture);
     fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
     assert_snapshot!(fixture.refusal(&["resume"], 1), @r"
-    error[TK1117]: the hosts are not stopped or paused: their version is by-hand
-    hint: to set another version, pass it as an argument; `resume --sync` and `resume --heal` resume automatic syncs and self-healing
+    error[TK1117]: the hosts are neither stopped nor paused: the cluster version is by-hand
+    hint: to set another cluster version, pass it as an argument; to resume automatic syncs or self-healing, use `resume --sync` or `resume --heal`
     ");
     assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed at <first>.");
 }

@@ -69,8 +69,8 @@ fn history_show_prints_the_changes_of_a_deployment() {
     2 created, 0 changed, 0 deleted
     ");
     assert_snapshot!(fixture.refusal(&["history", "show", "3"], 1), @"
-    error[TK1120]: deployment 3 is not in the history, or cannot be read
-    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
+    error[TK1120]: deployment 3 is not in the history or cannot be read
+    hint: `treekeeper history` lists the recorded deployments; to use an older commit, run `treekeeper rollback REV`
     ");
 }
 
@@ -82,7 +82,7 @@ fn history_lists_deployments_newest_first() {
     TIME sync +1 ~1 -1 MACHINE
     #1 <first short> "Edit"
     TIME sync +2 ~0 -0 MACHINE
-    To roll back, name a commit by its id: `treekeeper rollback COMMIT`
+    To roll back, specify a commit id: `treekeeper rollback COMMIT`
     "#);
     let reported = history(&fixture);
     let mut newest = reported["deployments"][0].clone();
@@ -167,8 +167,8 @@ fn sync_recreates_a_deleted_history() {
     fixture.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(entries(&fixture), ["/treekeeper/history/0000000001"]);
     assert_snapshot!(fixture.refusal(&["rollback", "2"], 1), @r"
-    error[TK1120]: the history has only 0 deployments before <third short>, not 2
-    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
+    error[TK1120]: the history contains only 0 deployments before <third short>, but the rollback requires 2
+    hint: `treekeeper history` lists the recorded deployments; to use an older commit, run `treekeeper rollback REV`
     ");
 }
 
@@ -231,7 +231,7 @@ fn rollback_prints_its_plan_applies_it_and_pins_the_cluster() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
     state     pinned
-    next      check the next sync, and first push a revert if it brings back what was rolled back: `treekeeper plan`
+    next      review the next sync; if it reintroduces a change that was rolled back, push a revert first: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
@@ -304,8 +304,8 @@ fn unpin_lets_syncs_follow_the_branch_again() {
     fixture.refusal(&["sync"], 3);
     let before = fixture.freeze_tree();
     assert_snapshot!(fixture.said(&["unpin"]), @"
-    Unpinned: it was pinned at <first short> by MACHINE since TIME.
-    Syncs follow the branch again; `treekeeper plan` shows what the next one does.
+    Unpinned: the cluster was pinned at <first short> by MACHINE since TIME.
+    Syncs follow the branch again; `treekeeper plan` previews the next sync.
     ");
     assert_eq!(fixture.freeze_tree(), before);
     assert_eq!(fixture.session().json("/treekeeper/state")["pinned"], json!(null));
@@ -322,7 +322,7 @@ fn unpin_lets_syncs_follow_the_branch_again() {
     fixture.treekeeper.run(&["rollback", "1"]).expect(0);
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["unpin"]), @"
-    Unpinned: it was pinned at <first short> by MACHINE since TIME.
+    Unpinned: the cluster was pinned at <first short> by MACHINE since TIME.
     The cluster is still stopped; once it is resumed, syncs follow the branch again.
     ");
     assert_eq!(fixture.session().text("/hosts"), r#"{"version":null}"#);
@@ -340,8 +340,8 @@ fn repeated_rollbacks_skip_rolled_back_commits() {
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<second>"}"#);
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<first>"}"#);
     assert_snapshot!(fixture.refusal(&["rollback", "1"], 1), @r"
-    error[TK1120]: the history has only 0 deployments before <first short>, not 1
-    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
+    error[TK1120]: the history contains only 0 deployments before <first short>, but the rollback requires 1
+    hint: `treekeeper history` lists the recorded deployments; to use an older commit, run `treekeeper rollback REV`
     ");
     // Going forward step by step only takes naming the commit.
     let second = fixture.repository.git(&["rev-parse", "--short=12", "HEAD~1"]);
@@ -370,7 +370,7 @@ fn rollback_to_the_deployed_commit_pins_the_cluster() {
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "main"]).expect(0)), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>. The live tree was not compared; `treekeeper diff` does that.
+    Already at <second short>. The live tree was not compared; `treekeeper diff` checks for drift.
     The cluster is pinned at <second short>, which blocks a plain sync.
     hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     ");
@@ -395,7 +395,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO ZK Version: <second>
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> <second>)
     refused[TK1002]: 1 host has not converged
-    It would also be blocked by:
+    The operation would also be blocked by:
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: review the deletions in the plan
@@ -413,15 +413,15 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the deletions in the plan
-    hint: or roll back anyway to <first short>, which overrides ALL STOP, unconverged hosts and a failure of the commit, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.refusal(&["rollback", "1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    It would also be blocked by:
+    The operation would also be blocked by:
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: review the deletions in the plan
     hint: or roll back anyway to <first short>, which lifts ALL STOP, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");

@@ -72,7 +72,7 @@ fn git_authentication_failure_is_shown_once_without_changing_the_state() {
     run("sync").expect(1);
     let status = run("status --exit-code").expect(0).stdout;
     assert!(
-        status.contains("state     ok") && status.contains("renew the git credential"),
+        status.contains("state     ok") && status.contains("renew this user's git credential"),
         "{status}"
     );
     std::fs::remove_file(expired).unwrap();
@@ -110,7 +110,7 @@ fn recovery_is_confirmed_only_after_convergence_and_a_passed_health_check() {
     };
     shows("Rolled back, but the recovery is not confirmed yet.");
     fixture.write("/hosts/web", &format!(r#"{{"version":"{good}"}}"#));
-    shows("Rolled back, and the service is back.");
+    shows("Rolled back, and the service has recovered.");
 }
 
 #[test]

@@ -34,12 +34,12 @@ fn status_shows_hosts_and_their_errors() {
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    The deployed commit has failed, and is still live.
+    The deployed commit failed and is still live.
     state     failed
     failed    the deployment of <first short> "Edit"
     cause     the deploy failed on web-2; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
-    next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
+    next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
@@ -122,13 +122,13 @@ fn status_shows_hosts_and_their_errors() {
             "commit": null,
             "kind": "decide",
             "role": "viewer",
-            "text": "push a fix or a revert, and then see how to deploy it"
+            "text": "push a fix or a revert, then see how to deploy the new commit"
           }
         ]
       },
       "files": null,
       "health": {
-        "message": "the hosts were to deploy <first short>, which failed on web-2; 2 hosts succeeded",
+        "message": "the deploy of <first short> failed on web-2; 2 hosts succeeded",
         "reason": "failed",
         "status": "degraded"
       },
@@ -208,7 +208,7 @@ fn status_shows_hosts_and_their_errors() {
           "commit": null,
           "kind": "decide",
           "role": "viewer",
-          "text": "push a fix or a revert, and then see how to deploy it"
+          "text": "push a fix or a revert, then see how to deploy the new commit"
         }
       ],
       "observed": {
@@ -285,7 +285,7 @@ fn status_handles_empty_and_corrupt_clusters() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
-    next      see what the next sync would do: `treekeeper plan`
+    next      preview the next sync: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     ");
@@ -334,7 +334,7 @@ fn status_handles_empty_and_corrupt_clusters() {
           "commit": null,
           "kind": "inspect",
           "role": "viewer",
-          "text": "see what the next sync would do"
+          "text": "preview the next sync"
         }
       ],
       "observed": {
@@ -370,14 +370,14 @@ fn status_handles_empty_and_corrupt_clusters() {
     Broken: /hosts holds data that is not a JSON object.
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
-    next      see what the next sync would do: `treekeeper plan`
+    next      preview the next sync: `treekeeper plan`
     health    unknown: the cluster's state cannot be read
     ");
     fixture.session().set("/hosts", br#"{"version":0}"#);
     assert_snapshot!(fixture.printed(&["status"]), @"
     At version 0.
     state     pending
-    next      see what the next sync would do: `treekeeper plan`
+    next      preview the next sync: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     ");

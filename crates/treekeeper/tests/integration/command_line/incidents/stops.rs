@@ -20,17 +20,17 @@ fn external_stop_does_not_inherit_an_earlier_reason() {
     fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
-    next      once its cause is resolved, lift the stop: `treekeeper resume`
+    next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE at TIME
-    note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
+    note      an earlier stop, by MACHINE since TIME: fire; the cluster version was set afterward
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
-    refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_snapshot!(fixture.said(&["stop", "--reason", "flood"]), @r"
     The cluster is already stopped.
@@ -43,7 +43,7 @@ fn external_stop_does_not_inherit_an_earlier_reason() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), before);
@@ -67,23 +67,23 @@ fn stop_report_includes_host_errors() {
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
     hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: see the cause of the stop, and how to lift it: `treekeeper status`
+    hint: see why the cluster is stopped and how to lift the stop: `treekeeper status`
     ");
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP: the deployed commit has failed, and is still live.
+    ALL STOP: the deployed commit failed and is still live.
     state     stopped
     failed    the commits 012345678901..<first short>, which could not be read
     cause     the deploy failed on web-1, web-3; 0 hosts succeeded
     stopped   by MACHINE since TIME: two hosts are down
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    next      if it is the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     next      only if the commit is not the cause, lift the stop with `resume`, which leaves the failed commit live
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
@@ -101,7 +101,7 @@ fn stop_report_includes_host_errors() {
         host web-1 at 012345678901 reports: disk\u{1b}[31m full
         host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
     hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     "#);
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
@@ -120,15 +120,15 @@ fn stop_report_includes_host_errors() {
       host x-15 without a version reports: me too
       host x-16 without a version reports: me too
       host x-17 without a version reports: me too
-      and 2 more: `status` lists them all
+      and 2 more: `status` shows the full list
     hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.said(&["resume"]), @r"
-    warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
+    warning: this command redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
     hint: if the commit is the cause, `treekeeper status` shows how to roll it back
     Resumed: hosts should run <first>.
-    13 of 13 hosts must still deploy it before another commit can be synced:
+    13 of 13 hosts must still deploy the cluster version before another commit can be synced:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
       host web-2 at fine
       host web-3 without a version, reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -139,7 +139,7 @@ fn stop_report_includes_host_errors() {
       host x-14 without a version, reports: me too
       host x-15 without a version, reports: me too
       host x-16 without a version, reports: me too
-      and 3 more: `status` lists them all
+      and 3 more: `status` shows the full list
     ");
 }
 
@@ -152,13 +152,13 @@ fn resume_reports_pending_host_deploys_and_pins() {
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    The host is already running it.
+    The host is already at the cluster version.
     ");
     fixture.session().create("/hosts/web-2", at(&id).as_bytes());
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    Both hosts are already running it.
+    Both hosts are already at the cluster version.
     ");
     fixture.session().set("/hosts/web-2", at("old").as_bytes());
     let mut state = fixture.session().json("/treekeeper/state");
@@ -169,7 +169,7 @@ fn resume_reports_pending_host_deploys_and_pins() {
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    1 of 2 hosts must still deploy it before another commit can be synced:
+    1 of 2 hosts must still deploy the cluster version before another commit can be synced:
       host web-2 at old
     The cluster is pinned at <first short> by jim@web-1 since TIME: syncs of other commits are blocked until `treekeeper unpin`.
     ");
@@ -179,7 +179,7 @@ fn resume_reports_pending_host_deploys_and_pins() {
 fn stop_before_the_first_sync_warns_that_the_reason_is_not_recorded() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
-    ALL STOP: no sync runs.
+    ALL STOP: syncs are blocked.
     warning: the reason was not recorded, because the cluster has never been synced
     hint: `treekeeper resume initial` lifts the stop
     ");
@@ -214,6 +214,6 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
     assert!(!fixture.printed(&["status"]).contains("daemons"));
     assert_snapshot!(fixture.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal
-    hint: add --sync or --heal; a pause of the hosts always lasts until the next sync
+    hint: add --sync or --heal; host deploys always remain paused until the next sync
     ");
 }

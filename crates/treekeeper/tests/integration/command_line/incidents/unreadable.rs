@@ -32,7 +32,7 @@ fn unreadable_lock_holder_is_shown_blocks_sync_and_can_be_removed() {
     );
     for command in [&["status"][..], &["lock", "show"]] {
         let said = fixture.treekeeper.stdout(command);
-        assert!(said.contains(&holder) && !said.contains("by hand"), "{said}");
+        assert!(said.contains(&holder) && !said.contains("manually"), "{said}");
     }
     for (schema, line) in [("status", "status --json"), ("lock-show", "lock show --json")] {
         let printed = fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
@@ -46,7 +46,7 @@ fn unreadable_lock_holder_is_shown_blocks_sync_and_can_be_removed() {
         .expect(6)
         .stderr;
     assert!(
-        refusal.contains(&holder) && !refusal.contains("by hand"),
+        refusal.contains(&holder) && !refusal.contains("manually"),
         "{refusal}"
     );
     fixture.treekeeper.run(&["lock", "break", &holder]).expect(0);

@@ -75,7 +75,7 @@ fn unreadable_host_is_reported_as_unknown_alongside_readable_hosts() {
     enroll(fixture.session(), &["web-1", "web-2", "web-3"]);
     hide(fixture.session(), "/hosts/web-2");
     assert_snapshot!(fixture.printed(&["hosts"]), @"
-    1 of 2 hosts converged, 1 missing; no permission to read /hosts/web-2.
+    1 of 3 hosts converged, 1 missing; no permission to read /hosts/web-2.
     host   role  version       state
     web-1  -     <first short>  converged
     web-2  -     -             unknown
@@ -124,7 +124,10 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     ] {
         assert!(said.contains(text), "{said}");
     }
-    assert!(!said.contains("no version") && !said.contains("agents"), "{said}");
+    assert!(
+        !said.contains("no cluster version") && !said.contains("agents"),
+        "{said}"
+    );
 
     fixture.treekeeper.run(&["stop"]).expect(0);
     let hosts = fixture.printed(&["hosts"]);
@@ -134,7 +137,7 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     );
     let resumed = fixture.both(&fixture.treekeeper.run(&["resume"]).expect(0));
     assert!(
-        resumed.contains("It is unknown which hosts must still deploy it"),
+        resumed.contains("Cannot determine which hosts must still deploy the cluster version"),
         "{resumed}"
     );
     fixture.treekeeper.run(&["sync", "--force"]).expect(0);

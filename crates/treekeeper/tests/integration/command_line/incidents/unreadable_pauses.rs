@@ -4,7 +4,7 @@ use super::unreadable_hosts::{hide, reveal};
 use crate::support::fixture::Fixture;
 
 const PAUSES: &str = "/treekeeper/pauses";
-const KEPT: &str = "self-healing counts as paused everywhere, so only the commit's changes apply";
+const KEPT: &str = "self-healing is treated as paused everywhere, so only the commit's changes are applied";
 
 /// Returns a fixture with a hotfix at `/a` under a pause, and a new commit that changes only `/b`.
 fn with_hotfix() -> Fixture {

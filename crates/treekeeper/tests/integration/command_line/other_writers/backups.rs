@@ -47,8 +47,8 @@ fn kinds(fixture: &Fixture) -> Vec<String> {
 fn restore_writes_the_exact_bytes_and_can_be_undone() {
     let fixture = overwritten();
     let shown = fixture.printed(&["history", "show", "2"]);
-    assert_snapshot!(&shown[shown.find("It backed").unwrap()..], @"
-    It backed up 3 znodes, which `treekeeper restore 2` restores:
+    assert_snapshot!(&shown[shown.find("The backup contains").unwrap()..], @"
+    The backup contains 3 znodes (restore with `treekeeper restore 2`):
       ~ /app (10 bytes)
       - /app/theirs (0 bytes)
       - /app/theirs/blob (10 bytes)
@@ -70,7 +70,7 @@ fn restore_writes_the_exact_bytes_and_can_be_undone() {
     assert_eq!(fixture.session().json("/app")["n"], 1);
     assert_snapshot!(fixture.said(&["restore", "2"]), @"
     Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-    note: /app is managed: any difference from <second short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /app is managed: a later sync can revert any difference from <second short> as drift, unless [ownership] allows the difference
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     Self-healing of the restored znodes is paused until TIME.
     ");
@@ -100,12 +100,12 @@ fn restore_writes_the_exact_bytes_and_can_be_undone() {
 fn restore_reports_missing_or_corrupt_backups() {
     let fixture = overwritten();
     assert_snapshot!(fixture.refusal(&["restore", "1"], 1), @"
-    error[TK1120]: there is no backup 1: that operation saved nothing, or newer backups have replaced it
+    error[TK1120]: backup 1 does not exist: the operation saved no znodes, or newer backups replaced this backup
     hint: `treekeeper history` shows which operations saved znodes
     ");
     assert_snapshot!(fixture.refusal(&["restore", "2", "/app/kept"], 1), @"
     error[TK1106]: backup 2 has no znode at or below /app/kept
-    hint: `treekeeper history show 2` lists its znodes
+    hint: `treekeeper history show 2` lists the znodes in the backup
     ");
     fixture.said(&["stop"]);
     fixture.treekeeper.run(&["restore", "2"]).expect(5);
@@ -179,8 +179,8 @@ fn sync_warns_and_continues_when_no_backup_is_stored() {
     assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: backups are disabled ([backup] bytes_max = 0)");
     fixture.configure("[backup]\nbytes_max = 1000\n");
     assert_snapshot!(repaired(&[]), @"
-    WARNING Writing with no backup of 1 overwritten znode: the backup exceeds the 1000 bytes of [backup] bytes_max
-    warning: no backup of 1 overwritten znode: the backup exceeds the 1000 bytes of [backup] bytes_max
+    WARNING Writing with no backup of 1 overwritten znode: the backup exceeds the limit of 1000 bytes ([backup] bytes_max)
+    warning: no backup of 1 overwritten znode: the backup exceeds the limit of 1000 bytes ([backup] bytes_max)
     ");
     fixture.configure("");
     let read_only = [Acl::anyone(Permissions::READ)];
@@ -199,8 +199,8 @@ fn sync_warns_and_continues_when_no_backup_is_stored() {
     );
     fixture.session().set("/app", b"{\"n\":1}");
     assert_snapshot!(repaired(&[]), @"
-    WARNING Writing with no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: the ACL denies it
-    warning: no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: the ACL denies it
+    WARNING Writing with no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: permission denied by the ACL
+    warning: no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: permission denied by the ACL
     ");
     fixture.said(&["restore", "2"]);
 }

@@ -56,7 +56,7 @@ fn diff_shows_drift_with_modification_times() {
     ");
     assert_snapshot!(fixture.words(&output.stderr), @r#"
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
@@ -147,7 +147,7 @@ fn diff_fails_without_a_fully_deployed_commit() {
     let fixture = Fixture::new();
     fixture.commit("first", FILES);
     assert_snapshot!(fixture.refusal(&["diff"], 1), @r"
-    error[TK1127]: there is no commit to compare the live tree with: no commit is deployed
+    error[TK1127]: cannot compare the live tree with a commit: no commit is deployed
     hint: `treekeeper plan` shows what a sync would do
     ");
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -157,7 +157,7 @@ fn diff_fails_without_a_fully_deployed_commit() {
         .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
     assert_snapshot!(fixture.refusal(&["diff"], 1), @r"
-    error[TK1127]: there is no commit to compare the live tree with: a sync is incomplete
+    error[TK1127]: cannot compare the live tree with a commit: a sync is incomplete
     hint: `treekeeper plan` shows what a sync would do
     ");
 }
@@ -194,12 +194,12 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
     assert_snapshot!(fixture.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");
     let reported: Value =
@@ -209,9 +209,9 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     assert_snapshot!(fixture.words(&output.stderr), @r#"
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
+    note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     fixture.configure("repair = true\n");
@@ -302,7 +302,7 @@ fn set_on_a_managed_znode_prints_a_drift_note() {
     fixture.session().create("/free", b"{}");
     assert_snapshot!(fixture.said(&["set", "/a/c", "x=1"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
+    note: /a is managed: a later sync can revert any difference from <first short> as drift, unless [ownership] allows the difference
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.said(&["set", "/free", "x=1"]), @"

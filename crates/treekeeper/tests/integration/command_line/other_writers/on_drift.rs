@@ -28,7 +28,7 @@ fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     ~ /app/ours
         ~ n = 1 -> 2
     = drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
-    ! conflict: /app/both was also changed in ZooKeeper, and the commit wins
+    ! conflict: /app/both was also changed in ZooKeeper, and the commit takes precedence
     Plan: 0 to create, 2 to change, 0 to delete (1 transaction, N bytes).
     ");
     check(
@@ -48,7 +48,7 @@ fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     ~ /app/both
     ~ /app/ours
     note: drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
-    note: conflict: /app/both was also changed in ZooKeeper, and the commit wins
+    note: conflict: /app/both was also changed in ZooKeeper, and the commit takes precedence
     Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(

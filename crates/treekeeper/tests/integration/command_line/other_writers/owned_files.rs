@@ -78,7 +78,7 @@ fn capture_requires_an_explicit_path_for_create_only_znodes() {
     fixture.session().set("/configs/shop/schema", b"theirs");
     assert_snapshot!(capture(&fixture, &[]), @"
     Nothing to capture, apart from the znodes that [ownership] leaves to applications.
-    warning: these create_only znodes differ from their files; to capture one, give its path: /configs/shop/schema
+    warning: these create_only znodes differ from their files but are captured only if you specify their paths: /configs/shop/schema
     ");
     capture(&fixture, &["/configs/shop/schema"]);
     assert_eq!(

@@ -70,8 +70,8 @@ fn blame_shows_the_matching_ownership_rule() {
     let fixture = solr();
     fixture.session().create("/configs/b", b"");
     fixture.session().create("/configs/b/overlay", b"");
-    assert_snapshot!(fixture.printed(&["blame", "/configs/b/overlay"]), @"No file in <first short> defines /configs/b/overlay: it belongs to an application, and treekeeper ignores it (/configs/*/overlay in `ignore` of [ownership] in the repository).");
-    assert_snapshot!(fixture.printed(&["blame", "/configs/a/schema"]).lines().last().unwrap(), @"owner   an application: treekeeper only creates it if it is absent (/configs/*/schema in `create_only` of [ownership] in the repository)");
+    assert_snapshot!(fixture.printed(&["blame", "/configs/b/overlay"]), @"No file in <first short> defines /configs/b/overlay: the znode belongs to an application, and treekeeper ignores this znode (/configs/*/overlay in `ignore` of [ownership] in the repository).");
+    assert_snapshot!(fixture.printed(&["blame", "/configs/a/schema"]).lines().last().unwrap(), @"owner   an application: treekeeper only creates this znode if it is missing (/configs/*/schema in `create_only` of [ownership] in the repository)");
     for path in ["/configs/b/overlay", "/configs/a/schema"] {
         check(
             "blame",
@@ -142,6 +142,6 @@ fn ownership_accepts_10000_globs_and_rejects_invalid_globs() {
     assert!(last_lines(&globs(10_001)).contains("[ownership] has 10001 globs; the limit is 10000"));
     assert_snapshot!(last_lines("[ownership]\ncreate_only = [\"configs\"]\n"), @r#"
     error[TK1110]: treekeeper.toml:6 in commit <wrong short>: "configs" in `create_only` of [ownership]: a glob must begin with a slash, such as /roles/**
-    hint: correct the repository file, and check it with `treekeeper validate`
+    hint: correct the repository file, then check the file with `treekeeper validate`
     "#);
 }

@@ -53,7 +53,7 @@ fn fixture() -> Fixture {
 fn snapshot_file_has_mode_0600_and_contains_no_secrets() {
     let fixture = fixture();
     let before = fixture.freeze();
-    assert_snapshot!(take(&fixture), @"Snapshot: 4 znodes, 2 of them top-level; secrets hashed.");
+    assert_snapshot!(take(&fixture), @"Snapshot: 4 znodes (2 top-level); secrets are hashed.");
     assert_eq!(fixture.freeze(), before);
     let metadata = std::fs::metadata(file(&fixture)).unwrap();
     assert_eq!(metadata.permissions().mode() & 0o777, 0o600);
@@ -130,7 +130,7 @@ fn plan_against_a_snapshot_matches_the_live_plan() {
     + /a/d
     - /a/c
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Planned against a snapshot of TIME, just taken, by MACHINE.
+    Planned against a snapshot from TIME, just taken, by MACHINE.
     Plan for commit <changed short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
@@ -157,12 +157,12 @@ fn gates_are_evaluated_against_the_snapshot() {
     let many: String = (0..40).map(|number| format!("  /n{number}\n")).collect();
     fixture.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
     assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stderr), @r#"
-    Planned against a snapshot of TIME, just taken, by MACHINE.
+    Planned against a snapshot from TIME, just taken, by MACHINE.
     Plan for commit <many short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space
-    hint: see the cause of the stop, and how to lift it: `treekeeper status`
+    hint: see why the cluster is stopped and how to lift the stop: `treekeeper status`
     "#);
 }
 
@@ -172,14 +172,14 @@ fn plan_fails_when_the_snapshot_lacks_a_defined_subtree() {
     take(&fixture);
     fixture.commit("adopting", &[("s.zk", "/scratch\n")]);
     assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(1).stderr), @"
-    Planned against a snapshot of TIME, just taken, by MACHINE.
-    error[TK1124]: /scratch exists and the commit defines it, but the snapshot does not contain it
-    hint: create a snapshot that does: `treekeeper export --snapshot FILE /scratch`
+    Planned against a snapshot from TIME, just taken, by MACHINE.
+    error[TK1124]: /scratch exists in the cluster and in the commit but is missing from the snapshot
+    hint: create a snapshot that includes the znode: `treekeeper export --snapshot FILE /scratch`
     ");
     fixture.said(&["export", "/scratch", "--snapshot", &file(&fixture)]);
     assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stdout), @r"
-    ? /a is no longer in the files and is kept, 3 znodes (--prune-roots deletes it)
-    ? /l is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
+    ? /a (3 znodes) is no longer in the files and is kept (--prune-roots deletes it)
+    ? /l (1 znode) is no longer in the files and is kept (--prune-roots deletes it)
     Nothing to change: 1 znode is in sync.
     ");
 }
@@ -188,7 +188,7 @@ fn plan_fails_when_the_snapshot_lacks_a_defined_subtree() {
 fn snapshot_export_and_read_errors_are_reported() {
     let fixture = fixture();
     let snapshot = |arguments: &[&str], status| fixture.refusal(&[&["export"], arguments].concat(), status);
-    assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and is never part of a plan");
+    assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved and is never part of a plan");
     assert_snapshot!(snapshot(&["/nowhere", "--snapshot", "x"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(snapshot(&["--snapshot", "/nowhere/x"], 1), @r"
     error[TK1209]: cannot write /nowhere/x: No such file or directory (os error 2)
@@ -203,12 +203,12 @@ fn snapshot_export_and_read_errors_are_reported() {
     };
     assert_snapshot!(over(Path::new("absent.json"), 1), @r"
     error[TK1123]: cannot read the snapshot absent.json: No such file or directory (os error 2)
-    hint: create one with `treekeeper export --snapshot FILE`
+    hint: create a snapshot with `treekeeper export --snapshot FILE`
     ");
     let file = fixture.treekeeper.file("wrong.json", "{\"format\": \"other\"}");
     assert_snapshot!(over(&file, 1), @r"
-    error[TK1123]: cannot read the snapshot HOME/wrong.json: it is not a treekeeper snapshot
-    hint: create one with `treekeeper export --snapshot FILE`
+    error[TK1123]: cannot read the snapshot HOME/wrong.json: the file is not a treekeeper snapshot
+    hint: create a snapshot with `treekeeper export --snapshot FILE`
     ");
     fixture.session().set("/hosts", b"{}");
     assert_snapshot!(snapshot(&["--snapshot", "x"], 1), @r"

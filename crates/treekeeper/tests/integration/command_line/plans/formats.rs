@@ -145,7 +145,7 @@ fn markdown_of_a_refused_dry_run_includes_the_plan() {
 
     Hint: `review the deletions in the plan`
 
-    Hint: ``otherwise the sync after the merge needs `--allow-delete 30`, which allows the deletions once``
+    Hint: ``otherwise, the sync after the merge requires `--allow-delete 30`, which allows the deletions once``
 
     If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):
 
@@ -179,7 +179,7 @@ fn markdown_includes_the_server_check_result() {
     let check = ["sync", "--dry-run", "--repair", "--check"];
     let accepted = shown(&fixture, &check, "markdown");
     assert!(
-        accepted.contains("\nThe server would accept it: 1 transaction, "),
+        accepted.contains("\nThe server would accept the plan: 1 transaction, "),
         "{accepted}"
     );
     assert_eq!(

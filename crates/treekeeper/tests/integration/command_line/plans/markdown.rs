@@ -104,7 +104,7 @@ fn errors_are_rendered_as_markdown() {
 
     `TK1205` `branch absent is not in the repository; available: main`
 
-    Hint: `` correct `--branch`; a local clone gets the branch with `git fetch origin absent:absent` ``
+    Hint: `` correct `--branch`; in a local clone, fetch the branch with `git fetch origin absent:absent` ``
     ");
 }
 
@@ -123,7 +123,7 @@ fn markdown_escapes_znode_names_and_is_size_limited() {
     let said = comment(&fixture, 0);
     assert!(said.len() < 60_000, "{}", said.len());
     assert!(
-        said.contains(" lines omitted; `treekeeper plan` shows everything."),
+        said.contains(" lines omitted; `treekeeper plan` shows the full output."),
         "{}",
         &said[said.len() - 200..]
     );

@@ -108,16 +108,16 @@ fn plan_out_reports_whether_the_plan_was_saved() {
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
-    Saved, but `treekeeper apply plan.json` would be blocked now, like a sync.
+    Saved, but `treekeeper apply plan.json` is currently blocked for the same reasons as a sync.
     "#);
     assert_snapshot!(run(&["plan", "--out", "nowhere/plan.json"], 1), @"
     error: cannot write nowhere/plan.json: No such file or directory (os error 2)
     hint: choose a file in a writable directory: `treekeeper plan --out FILE`
     ");
     assert_snapshot!(run(&["plan", "--out", "/"], 1), @"
-    error: cannot write /: it is a directory
+    error: cannot write /: the path is a directory
     hint: choose a file in a writable directory: `treekeeper plan --out FILE`
     ");
     fixture.commit("bad", &[("a.zk", "/a\n  n =\n")]);
@@ -155,7 +155,7 @@ fn saved_plan_is_applied_unchanged_and_only_once() {
     assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 7), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    refused[TK1009]: the plan has already been applied: the cluster is at its commit, and the tree matches
+    refused[TK1009]: the plan has already been applied: the cluster is at the plan's commit, and the tree matches
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
     let json = fixture
@@ -183,14 +183,14 @@ fn stale_plan_reports_every_change_and_writes_nothing() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    refused[TK1009]: the plan is stale: the cluster has changed in several places since it was created
+    refused[TK1009]: the plan is stale: the cluster changed in several places after the plan was created
       - /a: expected data version 0, found data version 1
       - /a/b: expected data version 0, found data version 1
-      - /a/c: expected data version 0 of the znode created by 0xSESSION, found data version 0 of one created by 0xSESSION: it was deleted and recreated
-      - /a/d: expected nothing to do, found no znode: it would have to be created
+      - /a/c: expected data version 0 of the znode created at zxid 0xSESSION, found data version 0 of a znode created at zxid 0xSESSION (deleted and recreated)
+      - /a/d: expected nothing to do, found a missing znode that must be created
       - /a/e: expected no znode, found data version 0
       - /a/f: expected nothing to do, found data version 0 of a znode that the files do not define
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out plan.json`
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out plan.json` (no flag overrides this check)
     ");
 }
 
@@ -202,9 +202,9 @@ fn ephemeral_child_of_a_planned_delete_makes_the_plan_stale() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    refused[TK1009]: the plan is stale: the cluster has changed since it was created
+    refused[TK1009]: the plan is stale: the cluster changed after the plan was created
       - /a/b: expected a znode that can be deleted, found descendants that must be kept: ephemeral znodes or queued agents
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out plan.json`
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out plan.json` (no flag overrides this check)
     ");
 }
 
@@ -215,10 +215,10 @@ fn concurrent_sync_or_manual_version_change_makes_the_plan_stale() {
     assert_snapshot!(without_numbers(&fixture, &fixture.refusal(&["apply", "plan.json"], 7)), @"
     INFO VCS Version: <second>
     INFO ZK Version: by hand
-    refused[TK1009]: the plan is stale: the cluster has changed since it was created
-      - /hosts: expected version <first> at data version 1, found version by hand at data version 2
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out plan.json`
-    warning: the version had been changed manually since the last sync
+    refused[TK1009]: the plan is stale: the cluster changed after the plan was created
+      - /hosts: expected cluster version <first> at data version 1, found cluster version by hand at data version 2
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out plan.json` (no flag overrides this check)
+    warning: the cluster version was changed manually after the last sync
     ");
     fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
     fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
@@ -227,14 +227,14 @@ fn concurrent_sync_or_manual_version_change_makes_the_plan_stale() {
     assert_snapshot!(without_numbers(&fixture, &reported), @"
     INFO VCS Version: <second>
     INFO ZK Version: <third>
-    refused[TK1009]: the plan is stale: the cluster has changed in several places since it was created
-      - /hosts: expected version by hand at data version 2, found version <third> at data version 3
+    refused[TK1009]: the plan is stale: the cluster changed in several places after the plan was created
+      - /hosts: expected cluster version by hand at data version 2, found cluster version <third> at data version 3
       - /treekeeper/state: expected data version 1, found data version 2
       - /a: expected data version 0, found data version 1
       - /a/b: expected data version 0, found no znode
       - /a/c: expected data version 0, found no znode
-      - /a/d: expected nothing to do, found no znode: it would have to be created
-    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out plan.json`
+      - /a/d: expected nothing to do, found a missing znode that must be created
+    hint: nothing was written; review the changes, then create a new plan with `treekeeper plan --out plan.json` (no flag overrides this check)
     ");
 }
 
@@ -247,19 +247,19 @@ fn apply_rejects_edited_or_invalid_plan_files() {
         fixture.refusal(&["apply", name], 1)
     };
     assert_snapshot!(run("edited.json", &text.replace("/a/b", "/a/c")), @"
-    error[TK1121]: cannot apply edited.json: its digest does not match its content: it was edited or damaged
-    hint: a saved plan can only be applied unmodified; create a new one with `treekeeper plan --out edited.json`
+    error[TK1121]: cannot apply edited.json: the digest does not match the content: the file was edited or damaged
+    hint: a saved plan can only be applied unmodified; create a new plan with `treekeeper plan --out edited.json`
     ");
     assert_snapshot!(run("newer.json", &text.replace("\"schema\":1", "\"schema\":9")), @"
-    error[TK1121]: cannot apply newer.json: its schema is 9, but this release reads 1
+    error[TK1121]: cannot apply newer.json: unsupported schema version 9 (this release supports 1)
     hint: create a new plan with this release: `treekeeper plan --out newer.json`
     ");
     assert_snapshot!(run("half.json", &text[..100]), @"
-    error[TK1121]: cannot apply half.json: it is not a plan written by `plan --out` (line 5, column 38)
+    error[TK1121]: cannot apply half.json: the file is not a plan written by `plan --out` (line 5, column 38)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(run("other.json", "{\"kind\":\"other\",\"schema\":1}"), @"
-    error[TK1121]: cannot apply other.json: it is not a plan written by `plan --out` (its kind is `other`)
+    error[TK1121]: cannot apply other.json: the file is not a plan written by `plan --out` (the kind field is `other`)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(fixture.refusal(&["apply", "absent.json"], 1), @"
@@ -301,7 +301,7 @@ fn apply_has_the_same_gates_as_sync() {
     assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: a fire
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     ");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
     let candidate = fixture.session().create_candidate(candidate, b"somebody");
@@ -343,7 +343,7 @@ fn delete_limit_is_enforced_and_overridden_at_apply_time() {
     - /a/c15
     - /a/c16
     - /a/c17
-    and 20 more znodes: -v lists all
+    and 20 more znodes: -v shows the full list
     Synced to <second short>: 0 created, 0 changed, 30 deleted in 1 transaction ("Edit").
     "#);
 }

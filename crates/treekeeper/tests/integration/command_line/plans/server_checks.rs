@@ -51,7 +51,7 @@ fn server_check_accepts_a_valid_plan_without_writing() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <second short> "Edit" (branch main):
     "#);
     assert_snapshot!(asked(&fixture, &["sync", "--dry-run", "--check"], 0), @"
@@ -61,7 +61,7 @@ fn server_check_accepts_a_valid_plan_without_writing() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -74,7 +74,7 @@ fn server_check_accepts_a_valid_plan_without_writing() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     ");
     fixture.said(&["sync"]);
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
@@ -94,7 +94,7 @@ fn server_check_works_before_the_first_sync() {
     + /a/b
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <first short> "Edit" (branch main):
     "#);
     allow(&fixture, "/", Permissions::READ);
@@ -106,8 +106,8 @@ fn server_check_works_before_the_first_sync() {
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
     note: /a and 2 more new znodes get the ACL world:anyone:ra; anyone can read them
-    error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1122]: the server would refuse the plan: ZooKeeper denies creating in /
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     "#);
     allow(&fixture, "/", Permissions::ALL);
 }
@@ -125,8 +125,8 @@ fn server_check_reports_all_denied_operations() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <second short> "Edit" (branch main):
     note: /a/d and another new znode get the ACL world:anyone:ra; anyone can read them
-    error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1122]: the server would refuse the plan: ZooKeeper denies setting /a, creating in /a, deleting in /a
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     "#);
     assert_snapshot!(asked(&fixture, &["sync", "--dry-run", "--check", "--quiet"], 1), @"
     ~ /a
@@ -135,8 +135,8 @@ fn server_check_reports_all_denied_operations() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1122]: the server would refuse the plan: ZooKeeper denies setting /a, creating in /a, deleting in /a
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     let json = fixture
         .treekeeper
@@ -156,7 +156,7 @@ fn server_check_reports_all_denied_operations() {
           "creating in /a",
           "deleting in /a"
         ],
-        "message": "the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a",
+        "message": "the server would refuse the plan: ZooKeeper denies setting /a, creating in /a, deleting in /a",
         "path": "/a/d"
       },
       "transactions": 1,
@@ -176,8 +176,8 @@ fn server_check_covers_the_hosts_znode() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    error[TK1122]: the server would refuse it: setting /hosts: the ACL denies it
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1122]: the server would refuse the plan: setting /hosts: permission denied by the ACL
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     fixture.treekeeper.run(&["sync"]).expect(1);
 }
@@ -193,11 +193,11 @@ fn server_check_reports_blockers_and_returns_their_exit_code() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
     "#);
     fixture.treekeeper.run(&["resume"]).expect(0);
@@ -209,7 +209,7 @@ fn server_check_reports_blockers_and_returns_their_exit_code() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 1 transaction, 7 operations.
+    The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
@@ -229,7 +229,7 @@ fn server_check_of_a_batched_plan_reports_partly_checked_operations() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 4 transactions, 6 operations; for 1 more, which depends on an earlier transaction, only the ACLs were checked.
+    The server would accept the plan: 4 transactions, 6 operations; only the ACLs were checked for 1 more change, which depends on an earlier transaction.
     Plan for commit <second short> "Edit" (branch main):
     "#);
     allow(
@@ -245,8 +245,8 @@ fn server_check_of_a_batched_plan_reports_partly_checked_operations() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     note: /a/d and another new znode get the ACL world:anyone:crwa; anyone can read them
-    error[TK1122]: the server would refuse it: ZooKeeper denies deleting in /a
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    error[TK1122]: the server would refuse the plan: ZooKeeper denies deleting in /a
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
     fixture.treekeeper.run(&["sync"]).expect(1);
 }

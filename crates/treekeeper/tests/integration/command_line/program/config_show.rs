@@ -36,10 +36,10 @@ fn config_show_prints_defaults_without_config_files() {
     clusters = {  }                              # default
 
     [git]
-    # url                                        # not set: required by commands that read the repository
-    # branch                                     # not set: the remote's default branch, or in a clone with a work tree the cluster's
+    # url                                        # not set: commands that read the repository fail
+    # branch                                     # not set: the remote's default branch; if `url` is a non-bare clone, the cluster's recorded branch
     path = "."                                   # default
-    # mirror                                     # not set: in the user's state directory, one for each repository
+    # mirror                                     # not set: a per-repository directory in the user's state directory
     history = "fast-forward"                     # default
     retries = 3                                  # default
     retry_pause = "3s"                           # default
@@ -48,15 +48,15 @@ fn config_show_prints_defaults_without_config_files() {
     [hosts]
     # path                                       # not set: the recorded znode, or else /hosts
     gate = "live"                                # default
-    # missing_after                              # not set: until it returns, or is drained or removed
+    # missing_after                              # not set: until the host returns, or is drained or removed
     min = 0                                      # default
     list = []                                    # default
     canary = []                                  # default
     soak = "0s"                                  # default
 
     # [health]
-    # run                                        # not set: `url` is checked, or else only the hosts
-    # url                                        # not set: `run` is checked, or else only the hosts
+    # run                                        # not set: `url` is checked; without `url`, only the hosts are checked
+    # url                                        # not set: `run` is used; without `run`, only the hosts are checked
     # every = "10s"                              # default
     # timeout                                    # not set: `every`, but at least 2s
     # period = "2m"                              # default
@@ -64,7 +64,7 @@ fn config_show_prints_defaults_without_config_files() {
     # on_failure = "report"                      # default
 
     # [solr]
-    # url                                        # not set: required in this section
+    # url                                        # not set: the [solr] section is invalid
     # credentials                                # not set: `token` is used, or else no authentication
     # token                                      # not set: `credentials` is used, or else no authentication
     # ca                                         # not set: the system's certificate authorities
@@ -123,7 +123,7 @@ fn config_show_prints_defaults_without_config_files() {
     acl = "inherit"                              # default
 
     # [auth.tls]
-    # ca                                         # not set: no TLS, or the system's certificate authorities
+    # ca                                         # not set: the system's certificate authorities, if TLS is enabled
     # certificate                                # not set: no client certificate
     # key                                        # not set: no client certificate
 
@@ -154,8 +154,8 @@ fn config_show_prints_defaults_without_config_files() {
     # tokens                                     # not set: the dashboard and API are read-only and local
     hosts = []                                   # default
     allow_plaintext = false                      # default
-    # base_path                                  # not set
-    # url                                        # not set: notifications name no server, and the dashboard names the one in the browser
+    # base_path                                  # not set: the X-Forwarded-Prefix header is used
+    # url                                        # not set: notifications omit the server, and the dashboard uses the URL in the browser
     metrics = "token"                            # default
 
     [serve.tls]
@@ -190,8 +190,8 @@ fn config_show_prints_defaults_without_config_files() {
 
     [commit_status]
     # forge                                      # not set: no commit statuses
-    # url                                        # not set: the forge's public address
-    # token                                      # not set: required for commit statuses
+    # url                                        # not set: the code host's public address
+    # token                                      # not set: commit statuses cannot be sent
     # repository                                 # not set: taken from git.url
     success = "converged"                        # default
     # link                                       # not set
@@ -256,7 +256,7 @@ fn config_show_prints_the_source_of_each_value() {
 fn config_check_rejects_invalid_settings_and_warns_about_missing_programs() {
     let treekeeper = Treekeeper::offline();
     for (text, status, said) in [
-        ("[[after_sync]]\nrun = ['true']", 1, "it requires `paths`"),
+        ("[[after_sync]]\nrun = ['true']", 1, "requires a glob in `paths`"),
         ("[decrypt.age]\nrun = ['true']\npaths = ['a']", 1, "decrypt"),
         ("[serve]\ntokens = 'absent'", 1, "absent"),
         ("[serve.tls]\ncertificate = 'absent'\nkey = 'absent'", 1, "absent"),
@@ -296,7 +296,7 @@ fn config_show_reports_an_invalid_file_without_leaking_secrets() {
     let output = treekeeper.run(&["config", "show"]).expect(1);
     assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
     assert_snapshot!(output.stderr.replace(&home(&treekeeper), "HOME"), @r#"
-    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; the value is hidden because it may be a secret
     hint: refer to the secret instead: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
@@ -339,17 +339,17 @@ fn config_check_reports_every_invalid_setting() {
     );
     let said = treekeeper.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @r#"
-    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
-    error[TK1110]: lock_wait = "long" is not a duration such as "30s"
-    error[TK1201]: refused the git URL "ftp://git.example.com/trees.git": its scheme is not supported; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path
+    warning: the environment variable TREEKEEPER_GIT_URI does not match any configuration key; `treekeeper config example` lists the keys
+    error[TK1110]: lock_wait = "long" is not a valid duration; expected a value such as "30s", up to one year
+    error[TK1201]: refused the git URL "ftp://git.example.com/trees.git": unsupported scheme; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path
     error[TK1110]: serve.poll and serve.rescan must be at least 1s
     error[TK1110]: the environment variable for [webhook] is not set
-    error[TK1110]: agent.timeout = "long" is not a duration such as "30s"
+    error[TK1110]: agent.timeout = "long" is not a valid duration; expected a value such as "30s", up to one year
     "#);
     let treekeeper = treekeeper.with_environment("TREEKEEPER_REPAIR", "yes");
     let said = treekeeper.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @r#"
-    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
+    warning: the environment variable TREEKEEPER_GIT_URI does not match any configuration key; `treekeeper config example` lists the keys
     error[TK1110]: TREEKEEPER_REPAIR in the environment: repair must be true or false, not "yes"
     "#);
     let secret = treekeeper
@@ -357,8 +357,8 @@ fn config_check_reports_every_invalid_setting() {
         .with_environment("TREEKEEPER_AUTH_DIGEST", "ada:hunter2");
     let said = secret.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @"
-    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
-    error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: invalid value for auth.digest; it is not shown because it may be a secret
+    warning: the environment variable TREEKEEPER_GIT_URI does not match any configuration key; `treekeeper config example` lists the keys
+    error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: invalid value for auth.digest; the value is hidden because it may be a secret
     ");
 }
 
@@ -407,8 +407,8 @@ fn config_check_rejects_invalid_branch_names_and_paths() {
     let treekeeper = Treekeeper::offline();
     let file = treekeeper.file("file", "");
     for (keys, cause) in [
-        ("git.branch = 'a..b'".to_owned(), "is not a branch"),
-        ("git.path = '../x'".to_owned(), "is not a relative path"),
+        ("git.branch = 'a..b'".to_owned(), "is not a valid branch name"),
+        ("git.path = '../x'".to_owned(), "expected a relative path"),
         (
             format!("git.mirror = {:?}", file.join("below")),
             "is not a directory",

@@ -138,7 +138,7 @@ fn demo_authenticates_with_the_configured_credentials() {
         .to_string();
     let arguments = ["demo", "--keep", "-z", &connect, "--config", &file];
     let mut demo = Foreground::start(&stage.treekeeper, &arguments);
-    demo.line_with("Then edit");
+    demo.line_with("Edit ");
     let session = OtherClient::connect(&connect);
     let playground = format!("/{}", session.children("/").concat());
     let treekeeper = Treekeeper::without_repository(&format!("{connect}{playground}"));
@@ -169,7 +169,7 @@ fn demo_cleans_up_after_sigint() {
     assert_eq!(session.children("/").len(), 1, "it plays below one znode");
     demo.signal("-INT");
     std::fs::write(go_on, "").unwrap();
-    let said = "The demo was interrupted, and has cleaned up.\n";
+    let said = "The demo was interrupted; cleanup is complete.\n";
     assert_eq!(demo.finish(), (130, said.to_owned()));
     assert_eq!(session.children("/"), [""; 0]);
     stage.assert_left_nothing();
@@ -183,7 +183,7 @@ fn demo_reports_an_unexpected_exit_code_and_cleans_up() {
     let output = stage.treekeeper.run(&["demo", "-z", &connect]).expect(1);
     assert_snapshot!(
         output.stderr,
-        @r#"error: the demo's chapter "A rollback" failed: `git revert --no-edit HEAD` ended with 9, not with 0"#
+        @r#"error: the demo's chapter "A rollback" failed: `git revert --no-edit HEAD` ended with 9; expected exit code 0"#
     );
     let end: Vec<&str> = output.stdout.lines().rev().take(3).collect();
     assert_eq!(
@@ -210,13 +210,13 @@ fn demo_reports_missing_prerequisites() {
     let nowhere = Treekeeper::offline().with_environment("TMPDIR", "/nonexistent");
     assert_snapshot!(words(&nowhere.run(&["demo"]).expect(1).stderr), @r"
     error: cannot write /nonexistent/treekeeper-demo-NAME: No such file or directory (os error 2)
-    hint: the demo needs a temporary directory: set TMPDIR to a writable one
+    hint: the demo needs a temporary directory: set TMPDIR to a writable directory
     ");
 
     let chroot = format!("{}/absent", Server::shared().address());
     assert_snapshot!(stage.treekeeper.run(&["demo", "-z", &chroot]).expect(1).stderr, @r#"
     error[TK1107]: the chroot /absent does not exist
-    hint: create it with `create /absent ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
+    hint: create the chroot with `create /absent ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
     "#);
     stage.assert_left_nothing();
 }
@@ -232,7 +232,7 @@ fn demo_with_keep_stays_usable_until_sigint() {
         .trim()
         .trim_start_matches("alias treekeeper=")
         .trim_matches('\'');
-    demo.line_with("Then edit");
+    demo.line_with("Edit ");
 
     let script = format!(
         "cd {repository} && sed 's/workers = 8/workers = 5/' shop.zk > new && mv new shop.zk && \

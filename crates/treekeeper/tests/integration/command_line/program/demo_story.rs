@@ -15,7 +15,7 @@ fn demo_output_matches_snapshot() {
     assert_snapshot!(words(&output.stdout), @r#"
     treekeeper keeps a ZooKeeper tree in sync with files in git.
     This demo runs on an in-memory ZooKeeper at 127.0.0.1:PORT.
-    It uses a temporary git repository, and cleans up at the end.
+    It uses a temporary git repository and cleans up at the end.
 
     1. The tree lives in git
        A tree file defines znodes with properties, and a mount turns a directory
@@ -57,7 +57,7 @@ fn demo_output_matches_snapshot() {
            pool = 10
          /preview
            percent = 5
-       # the agents of web-1 and web-2 deploy this version, and report it
+       # the agents on web-1 and web-2 deploy and report this version
 
     3. A change and its plan
        Commit the change, preview it, and sync.
@@ -77,7 +77,7 @@ fn demo_output_matches_snapshot() {
        $ treekeeper sync
        ...
        Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Four workers, no preview").
-       # web-1 is the canary: it deploys first, and then web-2, slowly
+       # web-1, the canary, deploys first; web-2 follows, but is slow
 
     4. A slow host blocks the next sync
        A new commit waits until every host has deployed the previous one.
@@ -92,14 +92,14 @@ fn demo_output_matches_snapshot() {
        $ treekeeper sync
        ...
        Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "A bigger pool").
-       # both hosts follow
+       # both hosts deploy the change
 
     5. Drift
        Someone edits the live tree. The plan shows the drift, and a repair reverts
        it.
        $ treekeeper set /shop workers=99
        Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-       note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync can revert it, unless [ownership] allows it
+       note: /shop is managed: a later sync can revert any difference from ce9c027d9c94 as drift, unless [ownership] allows the difference
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
        Plan for commit ce9c027d9c94 "A bigger pool" (branch main):
@@ -109,16 +109,16 @@ fn demo_output_matches_snapshot() {
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
-       note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync leaves
+       note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync does not revert
        hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-       hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/shop"]` to [ownership] in treekeeper.toml
+       hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/shop"]` to [ownership] in treekeeper.toml
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...
        Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "A bigger pool").
 
     6. A rollback
-       The bigger pool was a mistake: roll back now, and fix it in git later.
+       The bigger pool was a mistake: roll back now, and revert the commit later.
        $ treekeeper rollback 1
        INFO VCS Version: HEX
        INFO ZK Version: HEX
@@ -131,7 +131,7 @@ fn demo_output_matches_snapshot() {
        Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction ("Four workers, no preview").
        The cluster is pinned at 1831dd205000, which blocks a plain sync.
        hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
-       # both hosts follow
+       # both hosts deploy the change
        $ treekeeper sync
        ...
        refused[TK1006]: the cluster is pinned at 1831dd205000 by MACHINE since TIME
@@ -141,12 +141,12 @@ fn demo_output_matches_snapshot() {
        [main a8bcc9d] Revert "A bigger pool"
        ...
        $ treekeeper unpin
-       Unpinned: it was pinned at 1831dd205000 by MACHINE since TIME.
-       Syncs follow the branch again; `treekeeper plan` shows what the next one does.
+       Unpinned: the cluster was pinned at 1831dd205000 by MACHINE since TIME.
+       Syncs follow the branch again; `treekeeper plan` previews the next sync.
        $ treekeeper sync
        ...
        Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Revert "A bigger pool"").
-       # both hosts follow
+       # both hosts deploy the change
 
     7. A failed deploy
        The deploy fails on the canary, which raises ALL STOP to protect the other
@@ -155,16 +155,16 @@ fn demo_output_matches_snapshot() {
        $ treekeeper sync
        ...
        Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "No workers").
-       # the deploy command of web-1 fails; web-2 never starts it
+       # the deploy fails on web-1 and never starts on web-2
        $ treekeeper status
-       ALL STOP: the deployed commit has failed, and is still live.
+       ALL STOP: the deployed commit failed and is still live.
        state     stopped
        failed    741c0bc6c378 "No workers": /shop
        cause     the deploy failed on web-1; 0 hosts succeeded
        stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
-       next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
+       next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
        next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
        deployed  741c0bc6c378 "No workers" by MACHINE at TIME
        branch    main, up to date (fetched 0s ago; --fetch refreshes)
@@ -179,7 +179,8 @@ fn demo_output_matches_snapshot() {
        # both hosts deploy the fix
 
     8. A mounted directory
-       Solr's configsets stay ordinary files, and the plan shows the changed lines.
+       Solr's configsets remain ordinary files, and the plan shows the changed
+       lines.
        $ echo and >> solr/shop/stopwords.txt
        $ treekeeper plan --worktree .
        ...
@@ -192,7 +193,7 @@ fn demo_output_matches_snapshot() {
        $ treekeeper sync
        ...
        Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Add a stop word").
-       # both hosts follow
+       # both hosts deploy the change
 
     9. Nothing is lost
        A repair backs up data that is not in git, so you can restore it and commit
@@ -219,16 +220,16 @@ fn demo_output_matches_snapshot() {
        $ treekeeper resume --heal
        Self-healing is no longer paused. Ended: self-healing of
            /configs/shop/stopwords.txt until TIME by MACHINE since TIME: restored from backup 12.
-       # both hosts follow
+       # both hosts deploy the change
 
-    10. A daemon does all of this
-       It follows the branch: a push is live in seconds, and self-healing reverts
-       drift.
+    10. A daemon automates syncs
+       The daemon follows the branch: a push is live in seconds, and self-healing
+       reverts drift.
        $ treekeeper serve --listen 127.0.0.1:PORT --poll 1s --drift heal &
        treekeeper serves http://127.0.0.1:PORT
        $ git commit -qam 'Six workers'
        TIME Synced to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-       # both hosts follow
+       # both hosts deploy the change
        $ treekeeper set /shop workers=99
        ...
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
@@ -268,9 +269,9 @@ fn demo_output_matches_snapshot() {
 
     What to try next:
       treekeeper demo --keep              leaves this server and repository running
-      treekeeper demo -z HOST:PORT        runs on a real ZooKeeper, and cleans up
+      treekeeper demo -z HOST:PORT        runs on a real ZooKeeper and cleans up
       treekeeper validate DIR             checks your tree files, without a server
-      treekeeper dev-server --import DIR  serves them in memory, for tests
+      treekeeper dev-server --import DIR  serves tree files in memory, for tests
     See README.md for installation and the manual.
     "#);
 }

@@ -13,8 +13,7 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
     assert_snapshot!(treekeeper.stdout(&["explain", "TK0302"]), @"
     TK0302 root-twice: two .zk files define the same top-level node
 
-    A `.zk` file owns its top-level znodes: a sync deletes anything under them that
-    the file does not define. Two owners would delete each other's znodes.
+    A `.zk` file owns its top-level znodes: a sync deletes anything under them that the file does not define. Two owners would delete each other's znodes.
 
     Wrong, a.zk:
 
@@ -41,8 +40,7 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
     assert_snapshot!(treekeeper.stdout(&["explain", "tk0404"]), @"
     TK0404 path-too-long: a path exceeds limits.path_bytes
 
-    Every request for a node includes the node's path. Locks and hosts append
-    further names to a path.
+    Every request for a node includes the node's path. Locks and hosts append further names to a path.
 
     Wrong, with limits.path_bytes = 10:
 
@@ -54,8 +52,7 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
         /crm
           /hosts
 
-    Fix: shorten the names, or raise `limits.path_bytes` in the machine
-    configuration.
+    Fix: shorten the names, or raise `limits.path_bytes` in the machine configuration.
     ");
 }
 
@@ -66,12 +63,7 @@ fn explain_finds_a_blocker_by_name() {
     assert_snapshot!(page, @"
     TK1007 delete-budget: the plan exceeds the delete budget (exit code 3)
 
-    Most mass deletions are accidents, caused by a renamed file, a moved directory
-    or a bad merge. A plan is refused if it deletes more than `delete.znodes_max`
-    znodes in total. A plan is also refused if it deletes more than
-    `delete.percent_max` percent of any top-level znode and more than 20 znodes
-    there. The percentage limit also applies to properties that are removed from the
-    remaining znodes.
+    Most mass deletions are accidents, caused by a renamed file, a moved directory or a bad merge. A plan is refused if it deletes more than `delete.znodes_max` znodes in total. A plan is also refused if it deletes more than `delete.percent_max` percent of any top-level znode and more than 20 znodes there. The percentage limit also applies to properties that are removed from the remaining znodes.
 
     Example:
 
@@ -81,9 +73,7 @@ fn explain_finds_a_blocker_by_name() {
         hint: review the deletions; `--dry-run` shows the whole plan
         hint: to allow the deletions once, run `treekeeper sync --allow-delete 40`
 
-    Fix: review the plan. If the deletions are intended, allow them once with
-    `--allow-delete N`, where N is the number of deleted znodes or removed
-    properties, whichever is greater.
+    Fix: review the plan. If the deletions are intended, allow them once with `--allow-delete N`, where N is the number of deleted znodes or removed properties, whichever is greater.
     ");
     assert_eq!(treekeeper.stdout(&["explain", "Delete", "budget"]), page);
     assert_eq!(treekeeper.stdout(&["explain", "TK1007"]), page);
@@ -95,15 +85,15 @@ fn unknown_code_is_a_usage_error_with_suggestions() {
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
     error: unknown code or name `not-convergd`
-    hint: did you mean `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1362` (not-compared)? `treekeeper explain` lists them all
+    hint: did you mean `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1362` (not-compared)? `treekeeper explain` lists all codes
     ");
     assert_snapshot!(said(&["explain", "TK0199"]), @"
     error: unknown code or name `TK0199`
-    hint: did you mean `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line)? `treekeeper explain` lists them all
+    hint: did you mean `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line)? `treekeeper explain` lists all codes
     ");
     assert_snapshot!(said(&["explain", "\u{1b}[31mxyz"]), @r"
     error: unknown code or name `\u{1b}[31mxyz`
-    hint: `treekeeper explain` lists them all
+    hint: `treekeeper explain` lists all codes
     ");
 }
 
@@ -131,7 +121,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1022  acl-rule          an ACL rule exceeds the machine configuration's limits (exit code 3)
     TK1023  acl-lockout       an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable    anyone could read decrypted data (exit code 3)
-    TK1025  failed-commit     the commit has failed in this cluster before (exit code 3)
+    TK1025  failed-commit     the commit failed in this cluster before (exit code 3)
     TK1026  promotion         the stage may not deploy this commit yet (exit code 3)
     TK1028  conflict          the sync would undo another client's write (exit code 3)
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
@@ -195,7 +185,8 @@ fn explain_help_matches_snapshot() {
     assert_snapshot!(help, @"
     Explain an error code, such as TK0104
 
-    It also accepts the name of a blocker, such as stopped. Without an argument, it lists all codes.
+    This command also accepts the name of a blocker, such as stopped. Without an argument, it lists all
+    codes.
 
     Usage: treekeeper explain [CODE]...
 
@@ -218,7 +209,7 @@ fn explain_help_matches_snapshot() {
       # List all codes
       treekeeper explain
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 

@@ -9,7 +9,7 @@ fn explain_without_arguments_lists_all_codes() {
     assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @"
     TK0101  unrecognized-line        a line is not a node, property, link or comment
     TK0102  bad-link                 a link has no name, no target or too many words
-    TK0103  indent                   the indentation matches no earlier line
+    TK0103  indent                   the indentation does not match any earlier line
     TK0104  below-property           a line is indented under a property
     TK0105  duplicate-node           a node is defined twice
     TK0106  duplicate-property       a property is defined twice
@@ -90,7 +90,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1022  acl-rule                 an ACL rule exceeds the machine configuration's limits (exit code 3)
     TK1023  acl-lockout              an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable           anyone could read decrypted data (exit code 3)
-    TK1025  failed-commit            the commit has failed in this cluster before (exit code 3)
+    TK1025  failed-commit            the commit failed in this cluster before (exit code 3)
     TK1026  promotion                the stage may not deploy this commit yet (exit code 3)
     TK1027  deployment-failed        a reload, a health check or a host failed (exit code 9)
     TK1028  conflict                 the sync would undo another client's write (exit code 3)

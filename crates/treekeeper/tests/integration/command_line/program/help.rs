@@ -16,7 +16,7 @@ fn top_level_help_matches_snapshot() {
       validate     Check a repository's files without a cluster
       plan         Preview the changes that a sync would make
       sync         Deploy the newest commit to the cluster
-      status       Show the sync status, the health, hosts and the lock
+      status       Show the sync status, health, hosts and lock
       diff         Show drift: how the live tree differs from git
       serve        Deploy every push, watch for drift, and serve the dashboard
       demo         Watch a short tour on an in-memory ZooKeeper
@@ -38,7 +38,7 @@ fn top_level_help_matches_snapshot() {
     converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 9 deployment failed, 64 usage
     error
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 
@@ -82,25 +82,25 @@ fn sync_help_matches_snapshot() {
 
     Overrides:
       -f, --force
-              Override ALL STOP, unconverged hosts and an earlier failure of the commit; never the lock,
-              the delete limit or the history check
+              Override ALL STOP, unconverged hosts and an earlier failure of the commit; does not
+              override the lock, the delete limit or the history check
 
           --allow-rewind
-              Allow a commit that does not descend from the deployed one
+              Allow a commit that does not descend from the deployed commit
 
           --adopt
               Take over a tree that was managed with another repository, --path, --overlay or lock style
 
           --prune-roots
-              Delete top-level znodes that deployed commits defined and this one does not
+              Delete top-level znodes that earlier deployments defined and this commit no longer defines
 
           --drop-reload
-              First give up the owed reloads and required commands, and clear failed ones from the
-              status
+              Discard the owed reloads and required commands before the sync, and clear their failures
+              from the status
 
           --outside-stages
-              Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt,
-              take it out of the stage
+              Deploy even if the configuration does not define the cluster's stage; with --adopt, remove
+              the cluster from the stage
 
           --remove-configset <NAME>
               Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection
@@ -110,7 +110,7 @@ fn sync_help_matches_snapshot() {
               Allow this plan to delete up to N znodes and remove up to N properties
 
           --allow-reindex <CONFIGSET>
-              Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild;
+              Deploy a schema that breaks the indexes of this Solr configset (reindex afterward);
               repeatable
 
           --take-over </ROOT>
@@ -135,7 +135,7 @@ fn sync_help_matches_snapshot() {
                 drifted
 
           --overwrite <PATH>
-              Let git win at this znode, after backing up its drift; repeatable
+              Back up and overwrite the drift of this znode; repeatable
 
     Waiting:
           --lock-wait <DURATION>
@@ -162,7 +162,7 @@ fn sync_help_matches_snapshot() {
           --server-ca <FILE>
               CA file for the server's certificate [default: the system's certificate authorities]
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 
@@ -179,7 +179,7 @@ fn help_options_lists_the_global_options() {
               default: 127.0.0.1:2181]
 
           --cluster <NAME>
-              Cluster to work on, if the configuration or the daemon has several
+              Cluster to use, if the configuration or the daemon has several
 
       -u, --url <GIT_URL>
               Git repository: an ssh or https URL, or a local path
@@ -189,7 +189,7 @@ fn help_options_lists_the_global_options() {
 
           --path <DIR>
               Directory of the tree files in the repository, not searched recursively [default: the
-              root]. Repeat it, or write BASE:PROD, to layer directories in order
+              root]. Repeat the flag, or write BASE:PROD, to layer directories in order
 
       -t, --tree-directory <DIR>
               Directory of the git mirror [default: in the user's state directory]
@@ -206,7 +206,7 @@ fn help_options_lists_the_global_options() {
               - replace: An overlay replaces entire znodes, and the last file wins
 
           --lock <STYLE>
-              Lock style, which determines the other syncers that it excludes
+              Lock style, for mutual exclusion with other syncers
 
               Possible values:
               - zktools: The lock at /ZktoolsLocks/,hosts
@@ -271,7 +271,7 @@ fn demo_help_matches_snapshot() {
       -h, --help
               Print help (see a summary with '-h')
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 
@@ -280,15 +280,15 @@ fn dev_server_help_matches_snapshot() {
     assert_snapshot!(Treekeeper::offline().stdout(&["dev-server", "--help"]), @"
     Run an in-memory ZooKeeper for development and CI
 
-    Never use it in production.
+    Never use this server in production.
 
-    It runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data. Any
-    ZooKeeper client can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse Keeper
-    (--dialect), without TLS, SASL or quotas.
+    The server runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data.
+    Any ZooKeeper client can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse
+    Keeper (--dialect), without TLS, SASL or quotas.
 
-    When it is ready and has loaded --import, it prints one line on standard output for scripts to wait
-    for: `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. If
-    an imported file is invalid, it reports every error and exits with 1.
+    When the server is ready and has loaded --import, it prints one line on standard output for scripts
+    to wait for: `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in
+    memory)`. If an imported file is invalid, it reports every error and exits with 1.
 
     Usage: treekeeper dev-server [OPTIONS]
 
@@ -316,7 +316,7 @@ fn dev_server_help_matches_snapshot() {
       -h, --help
               Print help (see a summary with '-h')
 
-    Options of every command, such as --zookeeper and --url: treekeeper help options
+    For global options, such as --zookeeper and --url: treekeeper help options
     ");
 }
 

@@ -123,7 +123,7 @@ fn usage_errors_exit_with_64() {
     For more information, try '--help'.
     ");
     assert_snapshot!(said(&["sync", "--lock-wait", "soon"]), @r#"
-    error: invalid value 'soon' for '--lock-wait <DURATION>': "soon" is not a duration such as "30s"
+    error: invalid value 'soon' for '--lock-wait <DURATION>': "soon" is not a valid duration; expected a value such as "30s", up to one year
 
     For more information, try '--help'.
     "#);
@@ -152,7 +152,7 @@ fn quiet_prints_errors_only() {
     assert_snapshot!(fixture.refusal(&["sync", "-q"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_eq!(fixture.said(&["-q", "resume"]), "");
     assert_eq!(fixture.said(&["-q", "pause"]), "");
@@ -195,7 +195,7 @@ fn text_and_json_log_formats_include_timestamps() {
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
-    TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
     let json = fixture
         .treekeeper

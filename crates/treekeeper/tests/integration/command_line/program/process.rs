@@ -25,7 +25,7 @@ fn low_open_file_limit_is_reported_at_startup() {
             .expect("a shell");
         assert_eq!(output.status.code(), Some(1), "{files}");
         let said = String::from_utf8_lossy(&output.stderr);
-        let expected = format!("error: the open file limit is {files}, but at least 64 is required\nhint: ");
+        let expected = format!("error: the open file limit is {files}; the minimum is 64\nhint: ");
         assert!(said.starts_with(&expected), "{said}");
     }
 }

@@ -75,7 +75,7 @@ fn add_commands(page: &mut String, treekeeper: &Treekeeper) {
         let mut shared: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for entry in entries(&help) {
             let name = option_name(&entry);
-            if name == Some("--help") || entry.starts_with("Options of every command") {
+            if name == Some("--help") || entry.starts_with("For global options") {
                 continue;
             }
 

@@ -55,7 +55,7 @@ fn status_names_the_commit_that_a_restarted_daemon_would_deploy() {
         .lines()
         .filter(|row| row.starts_with("next") || row.starts_with("daemon"));
     assert_snapshot!(Vec::from_iter(rows).join("\n"), @r#"
-    daemon    no daemon is running, so nothing is deployed, checked or rolled back automatically; start it, or if it is gone for good, run `treekeeper serve --retire --config HOME/treekeeper.toml`
+    daemon    no daemon is running, so automatic deployments, health checks and rollbacks are suspended; start the daemon, or run `treekeeper serve --retire --config HOME/treekeeper.toml` if the daemon was removed permanently
     next      start the daemon, whose next sync deploys the newest commit, currently <next short> "Edit"
     next      or deploy the newest commit: `treekeeper sync --wait --config HOME/treekeeper.toml`
     "#);
@@ -79,6 +79,6 @@ fn daemon_state_is_unknown_when_the_election_is_unreadable() {
         fixture
             .run("status")
             .stdout
-            .contains("it is unknown whether a daemon is running")
+            .contains("cannot determine whether a daemon is running")
     );
 }

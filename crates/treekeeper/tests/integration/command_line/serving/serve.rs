@@ -219,7 +219,7 @@ fn invalid_serve_options_are_rejected_at_startup() {
     };
     assert_snapshot!(refused(&["--listen", "0.0.0.0:7070"], 64), @"
     error: other machines can reach 0.0.0.0:7070, and no tokens are configured to authenticate users
-    hint: create one with `treekeeper token new NAME --role admin` and set `tokens` in [serve] to the file with its line, or listen on 127.0.0.1
+    hint: create a token with `treekeeper token new NAME --role admin`, save the token's line in a file, and set `tokens` in [serve] to that file; alternatively, listen on 127.0.0.1
     ");
     fixture
         .treekeeper
@@ -233,8 +233,8 @@ fn invalid_serve_options_are_rejected_at_startup() {
     hint: configure a certificate in [serve.tls], or set `allow_plaintext = true` in [serve] if a proxy terminates TLS
     ");
     assert_snapshot!(refused(&reachable("wrong"), 1), @"
-    error[TK1110]: wrong:1: this is a token; the file must contain only its SHA-256 hash
-    hint: `treekeeper token new NAME --role viewer` prints a token and its line
+    error[TK1110]: wrong:1: expected the SHA-256 hash of a token, found the token itself
+    hint: `treekeeper token new NAME --role viewer` prints a token and its line for the tokens file
     ");
     assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is valid.");
     assert_snapshot!(refused(&["--listen", "somewhere"], 64), @r#"

@@ -67,7 +67,7 @@ fn unauthenticated_requests_reach_only_public_routes() {
     {
       "codes": [],
       "hints": [
-        "send a token as `Authorization: Bearer TOKEN`; whoever runs the daemon creates one with `token new`"
+        "send a token as `Authorization: Bearer TOKEN`; the daemon's administrator can create a token with `token new`"
       ],
       "notes": [],
       "outcome": "refused",
@@ -217,7 +217,7 @@ fn reload_applies_every_setting_except_the_listen_address() {
 
     configure("listen = '127.0.0.1:1'\nmetrics = 'open'");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("cannot move"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0, and cannot move to 127.0.0.1:1 without a restart");
+    assert_snapshot!(daemon.line_with("requires a restart"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0; changing the address to 127.0.0.1:1 requires a restart");
     daemon.line_with("remains in effect");
     assert_eq!(answers(), [421, 401]);
 

@@ -77,16 +77,16 @@ fn bearer_token_is_fully_validated_and_its_user_is_audited() {
     ];
     assert_snapshot!(cases.map(|(name, token)| format!("{name}: {}", verdict(&address, &token))).join("\n"), @"
     valid: 200 
-    expired: 401 invalid token: it has expired
-    no expiry: 401 invalid token: it has no `exp` claim
-    early: 401 invalid token: it is not valid yet
-    other audience: 401 invalid token: it is for another audience
-    no audience: 401 invalid token: it has no `aud` claim
-    unknown issuer: 401 invalid token: its issuer is not configured
+    expired: 401 invalid token: the token has expired
+    no expiry: 401 invalid token: the `exp` claim is missing
+    early: 401 invalid token: the token is not valid yet
+    other audience: 401 invalid token: the audience does not match
+    no audience: 401 invalid token: the `aud` claim is missing
+    unknown issuer: 401 invalid token: the issuer is not configured
     other group: 403 no rule in [serve.oidc] grants 7 a role
-    key of the other issuer: 401 invalid token: its signature does not match
-    no algorithm: 401 invalid token: it is malformed, or uses an unsupported algorithm
-    MAC: 401 invalid token: its algorithm does not match the issuer's key
+    key of the other issuer: 401 invalid token: the signature does not match
+    no algorithm: 401 invalid token: the token is malformed or uses an unsupported algorithm
+    MAC: 401 invalid token: the algorithm does not match the issuer's key
     job: 200 
     job with a user's group: 403 no rule in [serve.oidc] grants 7 a role
     ");
@@ -247,7 +247,7 @@ fn insecure_oidc_configuration_is_rejected() {
     treekeeper.configure(&section(&treekeeper, issuer, ""));
     treekeeper.run(&["config", "check"]).expect(1);
     assert_snapshot!(refusal("http://login.example.com", RULE), @"error[TK1110]: serve.oidc.issuer: the URL must use https");
-    assert_snapshot!(refusal(issuer, ""), @"error[TK1110]: [serve.oidc] has no rule, so nobody could sign in");
-    assert_snapshot!(refusal(issuer, &RULE.replace("groups = 'ops'", "")), @"error[TK1110]: [[serve.oidc.rule]] number 1: it has no `claims`, so it would admit every account of the issuer");
+    assert_snapshot!(refusal(issuer, ""), @"error[TK1110]: [serve.oidc] has no rule, so no user could sign in");
+    assert_snapshot!(refusal(issuer, &RULE.replace("groups = 'ops'", "")), @"error[TK1110]: [[serve.oidc.rule]] number 1: the rule has no `claims`, so it would admit every account of the issuer");
     assert_snapshot!(refusal(issuer, &format!("{RULE}{RULE}issuer = 'https://token.actions.githubusercontent.com'")), @"error[TK1110]: [[serve.oidc.rule]] number 2: anyone can get a token from https://token.actions.githubusercontent.com, so `claims` must include repository_id");
 }

@@ -49,12 +49,12 @@ fn actions_are_authorized_by_role() {
         order("resume", &admin, r#"{"version":"nonsense"}"#),
     ];
     assert_snapshot!(said.join("\n"), @r#"
-    stop : 403 viewer has the role viewer, and this action requires operator
+    stop : 403 viewer has the role viewer, but this action requires operator
     stop ["fire"]: 400 invalid request body: invalid type: sequence, expected a map at line 1 column 0
     stop {"reason":"fire"}: 202
-    resume {}: 403 operator has the role operator, and this action requires admin
-    sync {"force":true}: 403 operator has the role operator, and this action requires admin
-    rollback {"target":"1"}: 403 operator has the role operator, and this action requires admin
+    resume {}: 403 operator has the role operator, but this action requires admin
+    sync {"force":true}: 403 operator has the role operator, but this action requires admin
+    rollback {"target":"1"}: 403 operator has the role operator, but this action requires admin
     resume {"version":"nonsense"}: 404 "nonsense" is not a commit that was deployed to this cluster
     "#);
     assert!(!fixture.hosts_text().contains(&first), "{}", fixture.hosts_text());
@@ -78,7 +78,7 @@ fn stop_unconfirmed_by_zookeeper_reports_an_unknown_outcome() {
     let server = format!("http://{address}");
     let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
     assert_snapshot!(person.run(&["stop", "--server", &server]).expect(8).stderr, @"
-    error[TK1101]: ZooKeeper did not confirm the action within 4 s: it may or may not run
+    error[TK1101]: ZooKeeper did not confirm the action within 4 s: the action may or may not run
     hint: check the status when ZooKeeper is reachable again, and repeat the action if necessary
     ");
 }

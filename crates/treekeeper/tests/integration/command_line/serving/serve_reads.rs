@@ -159,9 +159,9 @@ fn invalid_api_queries_return_an_error_reason() {
     znode?path=/nowhere: 404 "znode /nowhere does not exist"
     znode?path=/a%00b: 400 "\"/a\\u{0}b\" is not a valid znode path: character U+0000 is not allowed in a znode name"
     tree?path=/nowhere: 404 "znode /nowhere does not exist"
-    history/99: 404 "deployment 99 is not in the history, or cannot be read"
+    history/99: 404 "deployment 99 is not in the history or cannot be read"
     history/first: 400 "expected a deployment number"
-    plan?back_to=: 404 "\"\" is not a branch, tag or commit id"
+    plan?back_to=: 404 "\"\" is not a valid branch name, tag name or commit id"
     plan?back_to=none: 404 "none is not a branch, tag or commit of the repository"
     nothing: 404 "not found"
     "#);

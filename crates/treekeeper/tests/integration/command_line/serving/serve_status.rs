@@ -174,7 +174,7 @@ fn plan_and_drift_remain_available_while_a_fetch_hangs() {
     }
     let plan = fixture.treekeeper.run(&["plan", "--server", &server]).expect(0);
     assert!(
-        plan.stderr.contains("the branch may have commits after"),
+        plan.stderr.contains("the branch may have commits newer than"),
         "{}",
         plan.stderr
     );

@@ -184,8 +184,8 @@ fn each_webhook_rejection_cause_is_logged_once() {
     assert_eq!(
         causes,
         [
-            "its signature does not match the secret of [webhook]",
-            "it has no signature; configure the secret from [webhook] in the forge"
+            "the signature does not match the secret in [webhook]",
+            "the request has no signature; configure the secret from [webhook] in the forge"
         ]
     );
 }

@@ -65,7 +65,7 @@ fn errors_in_multiple_files_are_all_reported() {
     assert_snapshot!(refused(&files), @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0103]: the indentation matches no earlier line
+    error[TK0103]: the indentation does not match any earlier line
      --> a.zk:3:1
       |
     3 |   m = 2
@@ -99,7 +99,7 @@ fn errors_in_multiple_files_are_all_reported() {
       |
     1 | n = 1
       | ^^^^^
-      = help: indent it below its znode; the root cannot have properties
+      = help: indent the property below its znode; the root cannot have properties
 
     error: found 4 errors in the files; nothing was written
     ");
@@ -283,7 +283,7 @@ fn znode_data_over_the_size_limit_is_rejected() {
     assert_snapshot!(refused(&[("a.zk", &format!("/a\n  /b\n{}", lines.replace("  p", "    p")))]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0406]: the znode's data has 1050041 bytes; the limit is 1040000
+    error[TK0406]: the znode's data is 1050041 bytes; the limit is 1040000
      --> a.zk:2:3
       |
     2 |   /b
@@ -301,7 +301,7 @@ fn line_over_the_length_limit_is_rejected() {
     assert_snapshot!(said.replace(&"x".repeat(40), "x*40"), @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0402]: the line has 2100008 bytes; the limit is 2097152
+    error[TK0402]: the line is 2100008 bytes; the limit is 2097152
      --> a.zk:2:3
       |
     2 |   p = 'x*40x*40xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -346,7 +346,7 @@ fn oversized_integer_expression_is_rejected() {
       |
     2 |   n = 9**9**9
       |       ^^^^^^^
-      = help: write the value itself instead of computing it, or make it smaller
+      = help: use a literal value instead of an expression, or make the value smaller
 
     error: found 1 error in the files; nothing was written
     ");
@@ -366,7 +366,7 @@ fn conflicting_overlays_are_rejected() {
      --> c.zkx:2:3
       |
     2 |   n = 3
-      |   ^ set to another value here
+      |   ^ set to a different value here
      ::: b.zkx:2:3
       |
     2 |   n = 2

@@ -123,7 +123,7 @@ fn renamed_branch_is_followed_only_if_it_contains_the_deployed_commit() {
         .git(&["push", "--force", "origin", "main~:refs/heads/older"]);
     assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
     refused[TK1032]: this cluster follows branch trunk, but the repository's HEAD is branch older
-    hint: the cluster's branch is gone; restore it, or add `--branch older` to follow that branch from now on
+    hint: the cluster's branch no longer exists; restore the branch, or add `--branch older` to follow that branch from now on
     ");
 }
 
@@ -236,7 +236,7 @@ fn new_commits_on_an_unfollowed_checked_out_branch_are_reported() {
     assert!(get(&address, "/").1.contains("<span>branch gitops</span>"));
     assert!(!daemon.messages_until_ended("-TERM").contains(NOTE));
 
-    assert_snapshot!(fixture.said(&["sync", "--quiet", "--branch", "main"]), @"warning: the cluster now follows branch main instead of gitops; to return, sync with `--branch gitops`, and add `--allow-rewind` if it lacks this commit");
+    assert_snapshot!(fixture.said(&["sync", "--quiet", "--branch", "main"]), @"warning: the cluster now follows branch main instead of gitops; to switch back, sync with `--branch gitops`, and add `--allow-rewind` if that branch does not contain this commit");
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");
 }
 

@@ -79,7 +79,7 @@ fn a_detached_clone_is_synced_by_revision() {
     fixture.treekeeper = Treekeeper::new(fixture.connect(), job);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1205]: the remote HEAD of REPOSITORY-job is detached
-    hint: give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`
+    hint: run `plan` or `sync` with `--revision HEAD` to use the checked-out commit, or choose a branch with `--branch`
     ");
     assert!(
         fixture

@@ -93,7 +93,7 @@ fn invalid_directories_are_rejected() {
     assert_snapshot!(errors.join("\n"), @"
     error[TK1304]: spring/shop.properties and spring/shop.yml both define /config/shop
     error[TK1302]: spring has no YAML, JSON or properties file to mount
-    error[TK1302]: spring does not exist, or is an empty directory
+    error[TK1302]: spring does not exist or is an empty directory
     error[TK1307]: `ignore` applies to a directory, but spring/shop.yml is a file
     ");
 }
@@ -176,7 +176,7 @@ fn restored_file_does_not_take_over_another_clients_znodes() {
         let output = said(&fixture, command, 3);
         assert!(output.contains("/config/fax is not managed by"), "{output}");
         assert!(output.contains("/config/fax/kafka"), "{output}");
-        assert!(output.contains("add the znodes to keep to git"), "{output}");
+        assert!(output.contains("to keep znodes, add them to git"), "{output}");
         assert_eq!(znodes(&fixture), "fax fax/kafka shop shop/port");
     }
 
@@ -401,6 +401,6 @@ fn failed_hook_without_stderr_reports_that_stdout_is_discarded() {
     fixture.configure("[[after_sync]]\npaths = ['/config/**']\nrun = ['sh', '-c', 'echo hunter2; exit 1']");
     push(&fixture, "", &[SHOP]);
     let output = fixture.both(&fixture.run("sync"));
-    assert!(output.contains("its standard output is dropped"), "{output}");
+    assert!(output.contains(" (standard output is discarded"), "{output}");
     assert!(!output.contains("hunter2"), "{output}");
 }

@@ -93,13 +93,13 @@ fn invalid_file_references_are_rejected() {
     2 |   schema = @"/etc/passwd"
       |            ^^^^^^^^^^^^^^
       = help: use a path in or below the directory of the tree file
-    error[TK0215]: there is no file none.txt
+    error[TK0215]: the file none.txt does not exist
      --> shop.zk:2:12
       |
     2 |   schema = @"none.txt"
       |            ^^^^^^^^^^^
       = help: the path is relative to the directory of this tree file
-    error[TK0215]: there is no file a
+    error[TK0215]: the file a does not exist
      --> shop.zk:2:12
       |
     2 |   schema = @"a"
@@ -110,7 +110,7 @@ fn invalid_file_references_are_rejected() {
       |
     2 |   schema = @"lfs"
       |            ^^^^^^
-      = help: commit the file itself: remove its pattern from .gitattributes, and add it again
+      = help: commit the file itself: remove its pattern from .gitattributes, and add the file again
     error[TK0215]: @ must be followed by a quoted file path and nothing else
      --> shop.zk:2:12
       |
@@ -209,6 +209,6 @@ fn total_size_of_repeated_file_references_is_limited() {
     let tree: String = (0..3_000).map(|it| format!("/n{it}\n  v = @'large'\n")).collect();
     fixture.commit("first", &[("a.zk", &tree), ("large", &"x".repeat(900_000))]);
     let said = fixture.treekeeper.run(&["plan"]).expect(1).stderr;
-    let cause = "large is named 3000 times, and the copies of all such files have 2700000000 bytes";
+    let cause = "large is referenced 3000 times; all repeated files total 2700000000 bytes";
     assert!(said.contains(cause) && said.contains("limits.repeated_file_bytes"));
 }

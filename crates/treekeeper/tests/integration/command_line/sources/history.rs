@@ -22,7 +22,7 @@ fn sync_fails_when_the_repository_does_not_exist() {
     fs::remove_dir_all(fixture.repository.path().join(".git")).unwrap();
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1204]: cannot fetch REPOSITORY after 1 attempt: fatal: 'REPOSITORY' does not appear to be a git repository; fatal: Could not read from remote repository
-    hint: check that git can reach it as this user: git ls-remote REPOSITORY
+    hint: check that git can reach the repository as this user: `git ls-remote REPOSITORY`
     ");
 }
 
@@ -30,8 +30,8 @@ fn sync_fails_when_the_repository_does_not_exist() {
 fn unsafe_git_urls_are_rejected() {
     let fixture = Fixture::new();
     let run = |url: &str| fixture.words(&fixture.treekeeper.run(&["sync", "--url", url]).expect(1).stderr);
-    assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
-    assert_snapshot!(run("ext::sh -c touch% /tmp/x"), @r#"error[TK1201]: refused the git URL "ext:***": remote helpers (NAME::ADDRESS) could run any program; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
+    assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// is not allowed, because anyone on the network could change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
+    assert_snapshot!(run("ext::sh -c touch% /tmp/x"), @r#"error[TK1201]: refused the git URL "ext:***": remote helpers (NAME::ADDRESS) are not allowed, because they can run any program; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
     fixture.configure("[git]\nretry_pause = '1ms'\n");
     let said = run("https://user:pa55word@127.0.0.1:1/trees.git");
     // Curl's wording differs from release to release.
@@ -56,16 +56,16 @@ fn sync_fails_for_a_missing_branch_or_revision() {
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(fixture.refusal(&["sync", "--branch", "live"], 1), @"
     error[TK1205]: branch live is not in the repository; available: main
-    hint: correct `--branch`; a local clone gets the branch with `git fetch origin live:live`
+    hint: correct `--branch`; in a local clone, fetch the branch with `git fetch origin live:live`
     ");
     fixture
         .repository
         .git(&["branch", "--quiet", "--move", "main", "other"]);
     assert_snapshot!(fixture.refusal(&["sync", "--branch", "main"], 1), @"
     error[TK1205]: branch main is not in the repository; available: other
-    hint: correct `--branch`; a local clone gets the branch with `git fetch origin main:main`
+    hint: correct `--branch`; in a local clone, fetch the branch with `git fetch origin main:main`
     ");
-    assert_snapshot!(fixture.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
+    assert_snapshot!(fixture.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a valid branch name, tag name or commit id"#);
     assert_snapshot!(fixture.refusal(&["sync", "--revision", "v1.0"], 1), @"
     error[TK1205]: v1.0 is not a branch, tag or commit of the repository
     hint: list the branches and tags: `git ls-remote URL`
@@ -77,7 +77,7 @@ fn sync_fails_on_an_empty_repository() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
     error[TK1205]: the repository REPOSITORY is empty: it has no branches
-    hint: commit the files, and push them if this is a remote repository
+    hint: commit the files; if the repository is remote, also push the commit
     ");
 }
 
@@ -100,7 +100,7 @@ fn sync_refuses_a_missing_or_empty_directory() {
     error[TK1206]: trees is a file in commit <third>, not a directory
     hint: set the directory of the tree files with --path
     ");
-    assert_snapshot!(fixture.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: the directory in the repository "../elsewhere" is not a relative path without `..`"#);
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: invalid directory "../elsewhere" in the repository: expected a relative path without `..`"#);
     fixture.commit("fourth", &[("trees/readme", "no tree file")]);
     assert!(
         fixture
@@ -122,14 +122,14 @@ fn rewritten_history_requires_allow_rewind() {
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: restore the branch, or `git merge` the deployed commit into it and push
-    hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
+    hint: or deploy <third short>, which undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --allow-rewind`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: restore the branch, or `git merge` the deployed commit into it and push
-    hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts and a failure of the commit and undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --force --allow-rewind`
+    hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure and undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --force --allow-rewind`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -140,7 +140,7 @@ fn rewritten_history_requires_allow_rewind() {
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: restore the branch, or `git merge` the deployed commit into it and push
-    hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
+    hint: or deploy <third short>, which undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --allow-rewind`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--allow-rewind"]), @r#"
     INFO VCS Version: <third>
@@ -171,7 +171,7 @@ fn sync_is_refused_when_the_deployed_commit_is_missing() {
     INFO ZK Version: <second>
     refused[TK1003]: the deployed commit <second short> is not in the repository
     hint: pull, or rebase onto the deployed commit
-    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
+    hint: to deliberately undo the deployed commits, sync with `--allow-rewind`
     ");
 }
 
@@ -187,7 +187,7 @@ fn syncing_an_older_commit_requires_allow_rewind() {
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
     hint: pull, or rebase onto the deployed commit
-    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
+    hint: to deliberately undo the deployed commits, sync with `--allow-rewind`
     ");
     fixture.repository.point_at(&first);
     assert_snapshot!(fixture.refusal(&["sync"], 3), @"
@@ -195,7 +195,7 @@ fn syncing_an_older_commit_requires_allow_rewind() {
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
     hint: pull, or rebase onto the deployed commit
-    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
+    hint: to deliberately undo the deployed commits, sync with `--allow-rewind`
     ");
     assert_snapshot!(fixture.said(&["sync", "--revision", &first, "--allow-rewind"]), @r#"
     INFO VCS Version: <first>
@@ -229,16 +229,16 @@ fn syncing_from_a_different_repository_requires_adopt() {
     assert_snapshot!(said(&["sync"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
-    refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it
+    refused[TK1004]: this tree was deployed from another repository (root commit <first short>; this repository has <other short>)
+    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
     hint: or deploy <other short>, which takes over the cluster: `treekeeper sync --revision <other short> --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
-    refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it
-    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts and a failure of the commit, undoes the deployed commits that it lacks and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
+    refused[TK1004]: this tree was deployed from another repository (root commit <first short>; this repository has <other short>)
+    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
+    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure, undoes the deployed commits that are not in the target commit's history and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"
     INFO VCS Version: <other>
@@ -259,7 +259,7 @@ fn changing_the_lock_style_requires_adopt() {
     assert_snapshot!(fixture.refusal(&["sync", "--lock", "kazoo"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
+    refused[TK1005]: earlier syncs of this tree used the zktools lock, but this sync would use the kazoo lock
     hint: use the repository and the settings of the earlier syncs
     hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt --lock kazoo`
     ");
@@ -295,7 +295,7 @@ fn deletes_over_the_limit_require_allow_delete() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: or deploy <gone short>, which overrides ALL STOP, unconverged hosts and a failure of the commit and allows the deletions once: `treekeeper sync --revision <gone short> --force --allow-delete 22`
+    hint: or deploy <gone short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure and allows the deletions once: `treekeeper sync --revision <gone short> --force --allow-delete 22`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>
@@ -321,7 +321,7 @@ fn deletes_over_the_limit_require_allow_delete() {
     - /a/c54
     - /a/c55
     - /a/c56
-    and 12 more znodes: -v lists all
+    and 12 more znodes: -v shows the full list
     Synced to <gone short>: 0 created, 0 changed, 22 deleted in 1 transaction (branch main, "Edit").
     "#);
 }

@@ -76,7 +76,7 @@ fn directories_are_validated_as_layers() {
      --> REPOSITORY/envs/prod/b.zk:2:3
       |
     2 |   x = 2
-      |   ^ set to another value here
+      |   ^ set to a different value here
      ::: REPOSITORY/envs/prod/a.zk:2:3
       |
     2 |   x = 1

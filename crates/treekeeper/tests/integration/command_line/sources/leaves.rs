@@ -65,14 +65,14 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
     };
     commit("first", "", "db.password=hunter2\ndb.password=hunter3\n");
     assert_snapshot!(fixture.said(&["validate", fixture.repository.path().to_str().unwrap()]), @r#"
-    warning[TK1360]: the key db.password is repeated, and its last value is used
+    warning[TK1360]: duplicate key db.password; the last value is used
      --> a.properties:2:1
       |
     2 | db.password=•••
       | ^^^^^^^^^^^^^^^
       = help: remove the earlier line
 
-    warning[TK1361]: 3 git or desktop metadata files would become znodes, such as solr/.DS_Store
+    warning[TK1361]: 3 git or desktop metadata files, such as solr/.DS_Store, would become znodes
      --> REPOSITORY/treekeeper.toml:7:1
       |
     7 | from = 'solr'
@@ -84,12 +84,12 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
       |
     1 | x
       | ^
-      = help: add a [[validate]] rule to the repository file to make this an error, or to set another format
+      = help: add a [[validate]] rule to the repository file to make this warning an error, or to specify another format
     "#);
     let planned = warnings("plan");
     assert_snapshot!(planned, @r#"
-    warning: a.properties:2: the key db.password is repeated, and its last value is used; remove the earlier line
-    warning: treekeeper.toml:7: 3 git or desktop metadata files would become znodes, such as solr/.DS_Store; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
+    warning: a.properties:2: duplicate key db.password; the last value is used; remove the earlier line
+    warning: treekeeper.toml:7: 3 git or desktop metadata files, such as solr/.DS_Store, would become znodes; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
     warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element (line 1) [TK0580]
     "#);
     assert_eq!(warnings("sync"), planned);

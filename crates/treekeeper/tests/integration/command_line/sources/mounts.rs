@@ -140,7 +140,7 @@ fn blame_reports_the_mounted_file() {
     synced  <first> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(fixture.printed(&["blame", "/configs/other"]), @"No file in <first short> defines /configs/other: it is not managed, so treekeeper never writes it.");
+    assert_snapshot!(fixture.printed(&["blame", "/configs/other"]), @"No file in <first short> defines /configs/other: the znode is not managed, so treekeeper never writes it.");
 }
 
 #[test]
@@ -172,9 +172,9 @@ fn first_sync_of_a_mount_refuses_to_delete_existing_znodes() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing solr/shop
-    refused[TK1015]: /configs/shop was never synced by treekeeper, and contains 1 znode that is not in git
+    refused[TK1015]: /configs/shop was never synced by treekeeper and contains 1 znode that is not in git
       /configs/shop/stale.txt
-    hint: add the znodes to keep to git, or list them in `protect` of [delete]
+    hint: to keep znodes, add them to git or list them in `protect` under [delete]
     hint: or deploy <first short>, which deletes the data that is not in git: `treekeeper sync --revision <first short> --take-over /configs/shop`
     ");
     fixture
@@ -213,7 +213,7 @@ fn configured_mounts_are_synced_and_changing_them_requires_adopt() {
     assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this one would read no configured mounts
+    refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this sync would read no configured mounts
     hint: use the repository and the settings of the earlier syncs
     hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt`
     ");
@@ -261,12 +261,12 @@ fn invalid_mounts_are_rejected_with_their_position_before_any_write() {
         refused("/configs", "solr", with("solr/a\u{1}b", "x")),
         refused("/configs", "solr", with("solr/big", "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n")),
     ].join("\n"), @r#"
-    error[TK1302]: slor does not exist, or is an empty directory
+    error[TK1302]: slor does not exist or is an empty directory
      --> treekeeper.toml:3:1
       |
     3 | from = "slor"
       | ^^^^^^^^^^^^^ nothing to mount
-      = help: `from` is relative to the directory of this file, and git does not store empty directories or ignored files
+      = help: `from` is relative to this file's directory; git does not store empty directories or ignored files
 
     error[TK1301]: ../solr is outside the directory of the tree files
      --> treekeeper.toml:3:1
@@ -282,14 +282,14 @@ fn invalid_mounts_are_rejected_with_their_position_before_any_write() {
       | ^^^^^^^^^^^^^^^ cannot be mounted
       = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
-    error[TK1303]: /brokers is the runtime state of a running system, and a sync would overwrite or delete it
+    error[TK1303]: /brokers contains runtime state, which a sync would overwrite or delete
      --> treekeeper.toml:2:1
       |
     2 | at = "/brokers"
       | ^^^^^^^^^^^^^^^ mounted here
-      = help: mount only configuration, such as Solr's /configs; if this is intended, add `i_know = true`
+      = help: mount only configuration, such as Solr's /configs; to mount this znode anyway, add `i_know = true`
 
-    error[TK1304]: a tree file and a mount define /a
+    error[TK1304]: a tree file and a mount both define /a
      --> treekeeper.toml:2:1
       |
     2 | at = "/a"
@@ -301,21 +301,21 @@ fn invalid_mounts_are_rejected_with_their_position_before_any_write() {
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: replace the link with the file itself, or add it to `ignore`
+      = help: replace the link with the file itself, or add the link to `ignore`
 
-    error[TK1306]: the name of the file solr/a\u{1}b is not a valid znode name
+    error[TK1306]: the file name of solr/a\u{1}b is not a valid znode name
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: rename the file with git mv, or add it to `ignore`; names must be UTF-8 without control characters
+      = help: rename the file with `git mv`, or add it to `ignore`; names must be UTF-8 without control characters
 
     error[TK0116]: solr/big is a Git LFS pointer, not the file itself
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: commit the file itself: remove its pattern from .gitattributes, and add it again
+      = help: commit the file itself: remove its pattern from .gitattributes, and add the file again
     "#);
 }
 
@@ -328,12 +328,12 @@ fn a_directory_is_validated_with_its_mounts() {
     std::fs::remove_dir_all(fixture.repository.path().join("solr")).expect("the work tree is ours");
     let refused = fixture.treekeeper.run(&["validate", &directory]).expect(1);
     assert_snapshot!(fixture.words(&refused.stderr), @r#"
-    error[TK1302]: solr/shop does not exist, or is an empty directory
+    error[TK1302]: solr/shop does not exist or is an empty directory
      --> REPOSITORY/treekeeper.toml:3:1
       |
     3 | from = "solr/shop"
       | ^^^^^^^^^^^^^^^^^^ nothing to mount
-      = help: `from` is relative to the directory of this file, and git does not store empty directories or ignored files
+      = help: `from` is relative to this file's directory; git does not store empty directories or ignored files
 
     error: found 1 error in the files
     "#);
@@ -381,7 +381,7 @@ fn leaves_mount_syncs_each_key_as_a_znode() {
       |
     3 |   port: 2
       |   ^^^^
-      = help: write each key once, directly with its value
+      = help: define each key only once
 
     error: found 1 error in the files; nothing was written
     ");
@@ -414,7 +414,7 @@ fn after_sync_command_runs_only_when_its_paths_change() {
         "nothing is undone"
     );
     fixture.configure("[[after_sync]]\npaths = ['/configs/**']\nrun = []\n");
-    assert_snapshot!(fixture.refusal(&["sync"], 1), @"error[TK1110]: the machine configuration: [[after_sync]]: it requires `paths`, and `run` with a program");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"error[TK1110]: the machine configuration: [[after_sync]]: the section requires a glob in `paths` and a program in `run`");
 }
 
 #[test]
@@ -425,7 +425,7 @@ fn tree_file_cannot_define_runtime_state_unless_allowed() {
     INFO VCS Version: <solr>
     INFO ZK Version: <first>
     error[TK1303]: a tree file defines /collections: a sync would delete the runtime state in /collections
-    hint: rename the znode; if this is intended, add it to [roots] in the machine configuration: allow = ["/collections"]
+    hint: rename the znode; to manage the znode anyway, add it to [roots] in the machine configuration: allow = ["/collections"]
     "#);
     fixture.configure("[roots]\nallow = ['/collections']\n");
     fixture.treekeeper.run(&["sync"]).expect(0);

@@ -71,7 +71,7 @@ fn commit_that_defines_nothing_requires_an_empty_tree_file() {
     fixture.commit("lost", &[("treekeeper.toml", "")]);
     assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
     refused[TK1013]: the commit has no tree files and no mounts, but earlier commits defined 1 subtree
-    hint: to follow a move, add `--path NEW --adopt` and set `git.path`; to define nothing on purpose, commit an empty `.zk` file
+    hint: if the files were moved, add `--path NEW --adopt` and set `git.path`; if the tree is meant to be empty, commit an empty `.zk` file
     ");
     fixture.commit("empty", &[("empty.zk", "")]);
     fixture.said(&["sync"]);
@@ -125,7 +125,7 @@ fn rollback_without_changes_suggests_a_commit_that_changes_znodes() {
 
     assert_snapshot!(fixture.said(&["rollback", "1", "--dry-run"]), @r#"
     Plan for a rollback to <Add notes short> "Add notes":
-    warning: a rollback to <Add notes short> changes no znode; `rollback <good short>` undoes the last change, which <broken short> made
+    warning: a rollback to <Add notes short> does not change any znodes; `rollback <good short>` undoes the last change, made by <broken short>
     hint: roll back to <Add notes short>, which pins the cluster until you unpin it: `treekeeper rollback <Add notes short>`
     "#);
     assert!(

@@ -34,9 +34,9 @@ fn conf_subdirectories_and_directory_files_are_opt_in_and_can_be_captured() {
         ("solr/shop/core.properties", ""),
     ];
     assert_snapshot!(deploy(&fixture, MOUNT, &files), @r#"
-    warning: /configs/shop/conf/solrconfig.xml is not at the top of its configset, so Solr does not read it: mount the directory that holds it, or set `subdirectory = "conf"` in the mount of all configsets
-    warning: treekeeper.toml:3: solr/shop/conf/zknode.data holds the data of its directory's znode, but would become a znode; set `directory_files = true` in the [[mount]]
-    warning: treekeeper.toml:3: solr/shop/conf/lang/.gitkeep is a git or desktop metadata file, and would become a znode; set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [".gitkeep"]`
+    warning: /configs/shop/conf/solrconfig.xml is not at the top of its configset, so Solr does not read it: mount the directory that contains the file, or set `subdirectory = "conf"` in the mount of all configsets
+    warning: treekeeper.toml:3: solr/shop/conf/zknode.data contains its directory's znode data, but would become a separate znode; set `directory_files = true` in the [[mount]]
+    warning: treekeeper.toml:3: solr/shop/conf/lang/.gitkeep is a git or desktop metadata file that would become a znode; set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [".gitkeep"]`
     "#);
     assert!(
         fixture
@@ -195,7 +195,7 @@ fn init_warns_of_an_excluded_solrconfig_and_both_overrides_work() {
     assert!(
         output
             .stderr
-            .contains("warning: /configs/shop/solrconfig.xml is left out"),
+            .contains("warning: /configs/shop/solrconfig.xml is excluded"),
         "{}",
         output.stderr
     );

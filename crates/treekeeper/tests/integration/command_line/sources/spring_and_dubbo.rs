@@ -36,9 +36,9 @@ fn keys_that_spring_would_misread_are_reported_when_their_file_changes() {
     for (text, words) in [
         ("spring.profiles.group.prod: db", "Spring ignores"),
         ("level: {}", "empty map level"),
-        ("a[0]: x\na[2]: y", "lacks item 1"),
-        ("max-size: 1\n---\nmaxSize: 2", "one property"),
-        ("my-list: [a]\n---\nmyList: b", "one property"),
+        ("a[0]: x\na[2]: y", "is missing item 1"),
+        ("max-size: 1\n---\nmaxSize: 2", "the same property"),
+        ("my-list: [a]\n---\nmyList: b", "the same property"),
     ] {
         assert!(
             said(
@@ -139,7 +139,7 @@ fn init_for_dubbo_writes_the_example_schemas_and_excludes_metadata() {
             "dubbo/web.condition-router",
             &format!("{RULE}---\n{RULE}"),
             0,
-            "several documents",
+            "multiple documents",
         ),
         (
             "dubbo/web.condition-router",

@@ -38,18 +38,18 @@ fn sync_accepts_local_paths_and_file_urls() {
     assert_snapshot!(fixture.said(&["sync", "--url", bare.to_str().unwrap()]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` checks for drift.
     ");
     assert_snapshot!(fixture.said(&["sync", "--url", "bare.git"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` checks for drift.
     ");
     let url = format!("file://{}", bare.display());
     assert_snapshot!(fixture.said(&["sync", "--url", &url]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` checks for drift.
     ");
 }
 
@@ -150,7 +150,7 @@ fn failed_fetch_is_retried_three_times() {
     std::fs::remove_file(&log).unwrap();
     assert_snapshot!(fixture.refusal(&["sync", "--url", &url], 1), @r"
     error[TK1204]: cannot fetch ssh://git@git.example.comREPOSITORY after 1 attempt: fatal: Could not read from remote repository
-    hint: check that git can reach it as this user: git ls-remote ssh://git@git.example.comREPOSITORY
+    hint: check that git can reach the repository as this user: `git ls-remote ssh://git@git.example.comREPOSITORY`
     ");
     assert_eq!(ssh_log(&fixture.treekeeper).lines().count(), 1);
 }
@@ -274,15 +274,15 @@ fn permanent_git_errors_fail_immediately_and_transient_errors_are_retried() {
     assert_snapshot!(said_by_ssh("ssh: connect to host git.example.com port 22: Connection refused"), @"
     warning: cannot reach git@git.example.com:trees: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository; retrying in 1ms (attempt 2 of 2)
     error[TK1204]: cannot fetch git@git.example.com:trees after 2 attempts: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository
-    hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
+    hint: check that git can reach the repository as this user: `git ls-remote git@git.example.com:trees`
     ");
     assert_snapshot!(said_by_ssh("git@git.example.com: Permission denied (publickey)."), @"
     error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: git@git.example.com: Permission denied (publickey); fatal: Could not read from remote repository
-    hint: renew the git credential of this user, and check it: git ls-remote git@git.example.com:trees
+    hint: renew this user's git credential, then test access with `git ls-remote git@git.example.com:trees`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--url", "/srv/no/such.git"], 1), @"
     error[TK1204]: there is no repository at /srv/no/such.git
-    hint: check the path in --url, or url in [git]; a relative path starts at the working directory
+    hint: check the repository path (--url, or url in [git]); a relative path is resolved from the working directory
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--revision", "v9"], 1), @"
     error[TK1205]: v9 is not a branch, tag or commit of the repository
@@ -331,8 +331,8 @@ fn shallow_clone_is_rejected_with_a_hint() {
     ];
     fixture.repository.git(&clone);
     assert_snapshot!(fixture.refusal(&["sync", "--url", shallow.to_str().unwrap()], 1), @"
-    error[TK1204]: HOME/shallow is a shallow clone, which lacks the history of its commits
-    hint: fetch its history with `git -C HOME/shallow fetch --unshallow`; in CI, set `fetch-depth: 0` (actions/checkout) or `GIT_DEPTH: 0` (GitLab)
+    error[TK1204]: HOME/shallow is a shallow clone, so its commit history is incomplete
+    hint: fetch the full history with `git -C HOME/shallow fetch --unshallow`; in CI, set `fetch-depth: 0` (actions/checkout) or `GIT_DEPTH: 0` (GitLab)
     ");
 }
 
@@ -362,6 +362,6 @@ fn invalid_connection_strings_are_rejected_immediately() {
     let fixture = Fixture::new();
     let said = |connect: &str| fixture.refusal(&["status", "-z", connect], 1);
     assert_snapshot!(said("zk1/app,zk2/app"), @r#"error[TK1110]: the connection string "zk1/app,zk2/app" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot"#);
-    assert_snapshot!(said("127.0.0.1:99999"), @r#"error[TK1110]: the connection string "127.0.0.1:99999" has "127.0.0.1:99999": a port must be a number from 1 to 65535"#);
-    assert_snapshot!(said("::1:2181"), @r#"error[TK1110]: the connection string "::1:2181" has "::1:2181": write an IPv6 address in brackets, as in [::1]:2181"#);
+    assert_snapshot!(said("127.0.0.1:99999"), @r#"error[TK1110]: the connection string "127.0.0.1:99999" contains the invalid address "127.0.0.1:99999": the port must be a number from 1 to 65535"#);
+    assert_snapshot!(said("::1:2181"), @r#"error[TK1110]: the connection string "::1:2181" contains the invalid address "::1:2181": write an IPv6 address in brackets, as in [::1]:2181"#);
 }

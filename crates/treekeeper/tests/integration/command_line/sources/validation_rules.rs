@@ -178,7 +178,7 @@ fn schema_is_read_from_anywhere_in_the_commit_and_changes_take_effect() {
       |
     1 | {"$ref": "../../outside.json"}
       |   ^^^^
-      = help: a schema and every file that it refers to must be in the commit; nothing is fetched
+      = help: commit the schema and every file that it refers to; remote schemas are not fetched
 
     error: found 1 error in the files; nothing was written
     "#);
@@ -215,7 +215,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     fixture.commit("no glob", &[("treekeeper.toml", &settings)]);
     assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
-    hint: correct the repository file, and check it with `treekeeper validate`
+    hint: correct the repository file, then check the file with `treekeeper validate`
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
     let files = |text| {
@@ -229,12 +229,12 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     fixture.commit("first", &files("a: 1"));
     assert_snapshot!(validate(&fixture, &["."], 0), @"
     Valid: 1 mount, 5 znodes; 2 warnings.
-    warning[TK0580]: /configs/a.xml is not well-formed XML: the text ends inside an element
+    warning[TK0580]: /configs/a.xml is not well-formed XML: unexpected end of input inside an element
      --> ./solr/a.xml:1:18
       |
     1 | <config><unclosed
       |                  ^
-      = help: add a [[validate]] rule to the repository file to make this an error, or to set another format
+      = help: add a [[validate]] rule to the repository file to make this warning an error, or to specify another format
 
     warning[TK0581]: this [[validate]] rule matches no znode
      --> ./treekeeper.toml:6:9

@@ -45,7 +45,7 @@ fn unreachable_cluster_without_a_verdict_keeps_its_turn_after_a_restart() {
     ));
     wait("the stage's timeout", || {
         let refused = fixture.run("sync --cluster prod-2").expect(3).stderr;
-        refused.contains("deploys to 1 at a time")
+        refused.contains("limits parallel deployments to 1")
     });
     let fix = fixture.repository.commit(&[("app.zk", "/app\n  v = 'fix'\n")]);
     fixture.run("sync --wait --cluster dev-1").expect(0);
@@ -76,7 +76,7 @@ fn commit_with_the_same_tree_inherits_the_failure_and_status_suggests_fixes() {
     assert_eq!(live_value(&fixture, "prod-2"), "first");
     let warning = fixture.run("resume --cluster prod-1").expect(0).stderr;
     assert!(
-        warning.contains(&format!("this redeploys {bad:.12}, which failed")),
+        warning.contains(&format!("this command redeploys {bad:.12}, which failed")),
         "{warning}"
     );
     for command in [
@@ -85,7 +85,7 @@ fn commit_with_the_same_tree_inherits_the_failure_and_status_suggests_fixes() {
     ] {
         let warning = fixture.run(&command).stderr;
         assert!(
-            warning.contains(&format!("{bad:.12} has failed in prod-1")),
+            warning.contains(&format!("{bad:.12} failed in prod-1")),
             "{command}: {warning}"
         );
     }
@@ -101,11 +101,7 @@ fn manually_fixed_commit_does_not_pass_until_the_fix_is_committed() {
     fixture.clusters["dev-1"]
         .session
         .set("/app", br#"{"v":"by hand"}"#);
-    wait_until_shown(
-        &fixture,
-        "status --cluster dev-1",
-        "another client has changed /app",
-    );
+    wait_until_shown(&fixture, "status --cluster dev-1", "another client changed /app");
     wait_for_event(&fixture, "verdict-overdue", &bad);
     assert_eq!(live_value(&fixture, "prod-1"), "first");
     fixture.wait_for_verdict("prod-1", &fixture.commit_value("by hand"), "passed");
@@ -119,11 +115,7 @@ fn committed_manual_fix_deploys_without_waiting_for_the_timeout() {
     fixture.clusters["dev-1"]
         .session
         .set("/app", br#"{"v":"by hand"}"#);
-    wait_until_shown(
-        &fixture,
-        "status --cluster dev-1",
-        "another client has changed /app",
-    );
+    wait_until_shown(&fixture, "status --cluster dev-1", "another client changed /app");
     fixture.wait_for_verdict("prod-1", &fixture.commit_value("by hand"), "passed");
 }
 
@@ -161,7 +153,11 @@ fn rollback_removes_new_roots_reports_kept_roots_and_is_health_checked() {
         "status --cluster dev-1",
         "Rolled back, but the cluster is still unhealthy",
     );
-    wait_until_shown(&fixture, "status --cluster dev-1", "the rollback has left /older");
+    wait_until_shown(
+        &fixture,
+        "status --cluster dev-1",
+        "the rollback did not remove /older",
+    );
     assert!(session.try_get("/new").is_none() && session.try_get("/older").is_some());
     fixture.run("monitor --cluster dev-1").expect(2);
     wait_for_event(

@@ -108,22 +108,22 @@ fn invalid_cluster_and_stage_configuration_is_reported() {
     error[TK1110]: [clusters.a]: `zookeeper` is required
     error[TK1110]: clusters a and b have the same `zookeeper`, so they would overwrite each other
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:2: cluster.b must be a quoted string, not a section
-    error[TK1110]: "a b" is not a cluster name: use at most 64 letters, digits, `-` and `_`
+    error[TK1110]: "a b" is not a valid cluster name: use at most 64 letters, digits, `-` and `_`, starting with a letter or digit
     error[TK1110]: [clusters.a]: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`
-    error[TK1110]: [clusters.a]: serve.listen cannot be set for one cluster
-    error[TK1110]: [clusters.a]: invalid value for auth.digest; it is not shown because it may be a secret
+    error[TK1110]: [clusters.a]: serve.listen cannot be set per cluster
+    error[TK1110]: [clusters.a]: invalid value for auth.digest; the value is hidden because it may be a secret
     error[TK1110]: [clusters.a]: there is no [[stage]] with the name "dev"
     error[TK1110]: [clusters.a]: `stage` is required, because the configuration has stages
     error[TK1110]: cluster a: [health]: set either `run` or `url`, not both
     error[TK1110]: stage "prod" has no clusters
     hint: add a section [clusters.NAME] with stage = "prod", or remove the stage
-    error[TK1110]: there are two stages with the name "dev"
-    error[TK1110]: clusters a and b are in stages, so they need the same `git.url`, `git.branch` and `git.mirror`
+    error[TK1110]: duplicate stage name "dev"
+    error[TK1110]: clusters a and b are in stages, so they must have the same `git.url`, `git.branch` and `git.mirror`
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:5:8: stage.soak must be a quoted string, not 4
     error[TK1110]: stage "dev": max_parallel must be at least 1
-    error[TK1110]: stage "dev": "mo" is not a day such as "mon"
-    error[TK1110]: stage "dev": "9" is not a time such as "09:00"
-    error[TK1110]: stage "dev": "Europe/Bonn" is not a time zone such as "Europe/Berlin"
+    error[TK1110]: stage "dev": invalid day "mo": expected a value such as "mon"
+    error[TK1110]: stage "dev": invalid time "9": expected a value such as "09:00"
+    error[TK1110]: stage "dev": unknown time zone "Europe/Bonn": expected a name such as "Europe/Berlin"
     error[TK1110]: stage "dev": the freeze from "2026-12-24" ends before it begins
     "#);
 }
@@ -175,7 +175,7 @@ fn sync_respects_the_gates_of_its_stage() {
     dev: Up to date at A.
       dev-1   ok           A  synced       healthy
 
-    prod: Waiting for an approval of A.
+    prod: Waiting for approval of A.
       prod-1  waiting      -             out-of-sync  unknown
         A is not deployed yet: stage prod requires an approval
         next: review and approve A: `treekeeper approve prod A`

@@ -28,7 +28,7 @@ fn rejected_commit_is_not_promoted_and_pins_no_cluster() {
         .run(&format!("reject {unwanted} --reason mistake"))
         .expect(0);
     assert!(
-        output.stderr.contains("stays deployed in dev-1"),
+        output.stderr.contains("the commit remains deployed in dev-1"),
         "{}",
         output.stderr
     );
@@ -78,7 +78,7 @@ fn retry_reruns_health_checks_and_still_requires_approval() {
         assert!(waited.stderr.contains("approval"), "{}", waited.stderr);
         assert_eq!(live_value(&fixture, "prod-1"), "first");
         let refused = fixture.run(&format!("retry {commit}")).expect(3).stderr;
-        assert!(refused.contains("neither failed nor"), "{refused}");
+        assert!(refused.contains("did not fail and was not"), "{refused}");
     }
 }
 
@@ -94,7 +94,7 @@ fn failure_marks_other_clusters_as_suspect_or_rolls_them_back() {
             wait_until_shown(&fixture, "status --cluster prod-1", "failed in prod-2");
         } else {
             wait_until_shown(&fixture, "fleet", "suspect");
-            wait_until_shown(&fixture, "status --cluster prod-1", "it still has");
+            wait_until_shown(&fixture, "status --cluster prod-1", "the cluster still has");
             assert_eq!(live_value(&fixture, "prod-1"), "bad-only-prod-2");
         }
         fixture.run("fleet --exit-code").expect(2);

@@ -176,7 +176,7 @@ fn a_token_works_only_in_its_stages() {
     wait("the wait", || {
         send(&admin, "GET /api/v1/fleet", "")
             .1
-            .contains("Waiting for an approval")
+            .contains("Waiting for approval")
     });
     let body = format!(r#"{{"stage":"prod","commit":"{commit}","reason":"go"}}"#);
     for (token, line, body) in [

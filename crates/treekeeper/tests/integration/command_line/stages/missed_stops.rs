@@ -90,7 +90,7 @@ impl Missed {
         } else {
             hide(session, PAUSES);
         }
-        let why = format!("{witness} may store a stop for this cluster");
+        let why = format!("{witness} stores a stop for this cluster");
         for flags in [" --dry-run", "", " --force"] {
             let said = self.sync(flags, 3);
             assert!(
@@ -131,7 +131,7 @@ fn previews_show_a_stored_stop_and_the_hold_for_unreadable_pauses() {
 
     assert_shown("fire");
     hide(&fixture.clusters["dev-1"].session, PAUSES);
-    assert_shown("dev-1 may store a stop for this cluster");
+    assert_shown("dev-1 stores a stop for this cluster");
 
     assert_eq!(fixture.version_of("prod-2"), deployed);
 }
@@ -207,7 +207,7 @@ fn corrupt_pauses_block_daemon_syncs_until_deleted_but_not_rollbacks() {
         let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
         let status = format!("status --cluster dev-1 --server http://{address}");
         wait("the reason", || {
-            fixture.run(&status).stdout.contains("may store a stop")
+            fixture.run(&status).stdout.contains("stores a stop")
         });
         assert_eq!(fixture.version_of("dev-1"), first);
         session.delete(PAUSES);
@@ -313,7 +313,7 @@ fn stop_remains_lifted_when_only_a_busy_cluster_stores_the_resume() {
     fixture.run("resume --all").expect(0);
     let status = format!("status --cluster target --server http://{address}");
     wait("the hold", || {
-        fixture.run(&status).stdout.contains("may store a stop")
+        fixture.run(&status).stdout.contains("stores a stop")
     });
     fixture.clusters["target"].session.delete(PAUSES);
     stale.set(PAUSES, &stop);

@@ -50,7 +50,7 @@ fn the_fix_for_a_stopped_cluster_is_approved_and_then_skips_the_queue() {
     assert_eq!(live_value(&fixture, "prod-1"), "fix");
     let refusal = fixture.run("sync --force --cluster prod-3").expect(3).stderr;
     assert!(
-        refusal.contains("other clusters are first") && !refusal.contains("promote"),
+        refusal.contains("other clusters are ahead in the queue") && !refusal.contains("promote"),
         "{refusal}"
     );
 }

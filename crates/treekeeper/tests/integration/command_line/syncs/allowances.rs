@@ -51,7 +51,7 @@ fn allow_entry_applies_once_and_only_where_accepted() {
         &root("jobs", 0),
         &DELETE.replace('\'', "\"").replace('\n', " # x\r\n"),
     );
-    expect(&fixture, "sync", 3, "is already used");
+    expect(&fixture, "sync", 3, "was already used");
     fixture.commit_with_settings("renew", &root("jobs", 0), &DELETE.replace("12", "14"));
     fixture.run("sync").expect(0);
 }

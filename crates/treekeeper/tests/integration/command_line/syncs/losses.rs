@@ -17,9 +17,9 @@ fn first_sync_requires_take_over_to_delete_existing_znodes() {
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1015]: /kafka was never synced by treekeeper, and contains 1 znode that is not in git
+    refused[TK1015]: /kafka was never synced by treekeeper and contains 1 znode that is not in git
       /kafka/brokers
-    hint: add the znodes to keep to git, or list them in `protect` of [delete]
+    hint: to keep znodes, add them to git or list them in `protect` under [delete]
     hint: or deploy <ours short>, which deletes the data that is not in git: `treekeeper sync --revision <ours short> --take-over /kafka`
     ");
     assert_snapshot!(fixture.first_refusal(&["sync", "--take-over", "/"], 64), @r#"
@@ -85,7 +85,7 @@ fn pruning_spares_roots_with_ephemeral_znodes() {
     INFO Importing a.zk
     - /jobs
     - /jobs/one
-    note: /kafka is no longer in the files, but is kept: an application has ephemeral znodes there
+    note: /kafka is no longer in the files, but is kept: it contains an application's ephemeral znodes
     Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(fixture.session().children("/kafka"), ["broker", "topics"]);
@@ -123,13 +123,13 @@ fn unreadable_znodes_outside_git_do_not_block_a_sync_if_protected() {
     ~ /a/b
     note: /a/private is kept: it is protected, and no tree file defined it
     note: /a/secret is kept: it is protected, and no tree file defined it
-    note: /vault is no longer in the files, but is kept: its ACL does not allow reading it
+    note: /vault is no longer in the files, but is kept: its ACL denies read access
     Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     let refused = fixture.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
     assert_snapshot!(fixture.both(&refused), @"
     error[TK1104]: ZooKeeper denies reading /a/private
-    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
 
@@ -138,8 +138,8 @@ fn set_refuses_to_add_a_property_to_a_text_znode() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/app", b"<threads>2</threads>");
     assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 1), @"
-    error[TK1137]: /app holds text, not properties
-    hint: replace the text with `string_value='...'`, or import a tree file that has the properties
+    error[TK1137]: /app contains text, not properties
+    hint: replace the text with `string_value='...'`, or import a tree file that defines the properties
     ");
     fixture.said(&["set", "/app", "string_value='<threads>3</threads>'"]);
     assert_eq!(fixture.session().get("/app"), b"<threads>3</threads>");

@@ -25,7 +25,7 @@ fn new_commit_with_the_same_tree_writes_no_managed_znode() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
     assert_eq!(
         fixture.freeze(),
@@ -226,8 +226,8 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     fixture.commit("second", &[("a.zk", "/a\n")]);
     let before = fixture.freeze_tree();
     assert_snapshot!(fixture.printed(&["plan"]), @r"
-    ? /b is no longer in the files and is kept, 2 znodes (--prune-roots deletes it)
-    ? /d is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
+    ? /b (2 znodes) is no longer in the files and is kept (--prune-roots deletes it)
+    ? /d (1 znode) is no longer in the files and is kept (--prune-roots deletes it)
     Nothing to change: 1 znode is in sync.
     ");
     assert_snapshot!(fixture.said(&["sync"]), @r#"
@@ -298,7 +298,7 @@ fn drift_persists_until_sync_repair() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
     assert_eq!(fixture.freeze(), drifted);
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @r#"
@@ -314,9 +314,9 @@ fn drift_persists_until_sync_repair() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
+    note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"

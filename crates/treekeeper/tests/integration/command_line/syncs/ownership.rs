@@ -20,7 +20,7 @@ fn syncing_a_different_path_requires_adopt() {
     assert_snapshot!(fixture.refusal(&["sync", "--path", "staging"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    refused[TK1014]: earlier syncs of this tree read the files in production, but this one would read the files in staging
+    refused[TK1014]: earlier syncs of this tree read the files in production, but this sync would read the files in staging
     hint: use the repository and the settings of the earlier syncs
     hint: or deploy <first short>, which takes over the cluster: `treekeeper sync --revision <first short> --adopt --path staging`
     ");
@@ -29,7 +29,7 @@ fn syncing_a_different_path_requires_adopt() {
     assert_snapshot!(fixture.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` does that.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` checks for drift.
     ");
     // What was deployed is compared, not what the commit would mean here.
     assert_snapshot!(fixture.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
@@ -54,7 +54,7 @@ fn sync_deploys_a_version_that_was_set_manually() {
     fixture.treekeeper.run(&["stop"]).expect(0);
     assert_snapshot!(fixture.said(&["resume", &next]), @"
     The stop is lifted, but hosts wait for the next sync: the live tree is at <first short>, not at <next short>.
-    hint: `treekeeper sync --revision <next>` deploys it; to let hosts run it with the current tree, use `treekeeper resume <next> --force`
+    hint: `treekeeper sync --revision <next>` deploys that commit; to let hosts deploy it with the current tree, use `treekeeper resume <next> --force`
     ");
     assert_eq!(fixture.session().json("/hosts")["version"], false);
     fixture.treekeeper.run(&["resume", &next, "--force"]).expect(0);
@@ -65,14 +65,14 @@ fn sync_deploys_a_version_that_was_set_manually() {
     INFO ZK Version: <next>
     INFO Importing a.zk
     ~ /a
-    warning: the version had been changed manually since the last sync
+    warning: the cluster version was changed manually after the last sync
     Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(fixture.session().text("/a"), r#"{"n":2}"#);
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
-    Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     ");
 }
 
@@ -179,7 +179,7 @@ fn nested_cluster_below_a_managed_root_is_protected() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1017]: the plan changes the version or the state of another cluster, which is rooted at /teams/web and was last synced by ann@ci-2
-    hint: exclude it with `protect = ["/teams/web/**"]` in [delete] of the repository file; if that cluster no longer exists, delete /teams/web/treekeeper/state and /teams/web/hosts manually
+    hint: exclude the other cluster with `protect = ["/teams/web/**"]` in [delete] of the repository file; if that cluster no longer exists, delete /teams/web/treekeeper/state and /teams/web/hosts manually
     "#);
     fixture.commit(
         "third",
@@ -253,7 +253,7 @@ fn sync_fails_when_the_hosts_znode_is_too_large() {
     };
     fixture.session().set("/hosts", data(70_000).as_bytes());
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
-    error[TK1136]: /hosts has 70065 bytes; the limit is 65536
+    error[TK1136]: /hosts is 70065 bytes; the limit is 65536
     hint: every batch rewrites this znode: move unrelated data to another znode
     ");
     fixture.session().set("/hosts", data(60_000).as_bytes());

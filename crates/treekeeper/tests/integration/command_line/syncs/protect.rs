@@ -23,17 +23,17 @@ fn znodes_protected_by_the_configuration_are_not_deleted() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
-    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
+    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override the protection)
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     - /roles/web
     - /tmp/x
     ! /roles/web cannot be deleted: it is protected by /roles/* in [delete] of the machine configuration
-    Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). It cannot be applied.
+    Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). The plan cannot be applied.
     Plan for commit <less short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
-    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
+    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override the protection)
     "#);
     let dry = fixture
         .treekeeper
@@ -62,7 +62,7 @@ fn commit_cannot_remove_a_protection_and_delete_the_znode_at_once() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** in the repository file
-    hint: remove the glob from the repository file and sync that commit, then delete the znodes in a later commit (`--allow-delete` does not override it)
+    hint: remove the glob from the repository file and sync that commit, then delete the znodes in a later commit (`--allow-delete` does not override the protection)
     ");
     fixture.commit("at once", &[("a.zk", LESS)]);
     assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "9"], 3), @"
@@ -71,7 +71,7 @@ fn commit_cannot_remove_a_protection_and_delete_the_znode_at_once() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** since the deployed commit
-    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
+    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then delete the znodes in a later commit (`--allow-delete` does not override the protection)
     ");
     // Neither a rollback nor an import bypasses it.
     fixture.treekeeper.run(&["rollback", "main"]).expect(3);
@@ -82,7 +82,7 @@ fn commit_cannot_remove_a_protection_and_delete_the_znode_at_once() {
         .expect(3);
     assert_snapshot!(fixture.words(&import.stderr), @"
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** since the deployed commit
-    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
+    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then delete the znodes in a later commit (`--allow-delete` does not override the protection)
     ");
     // Two commits, one after the other, work.
     fixture.commit("lifted", &[("a.zk", ALL)]);
@@ -109,7 +109,7 @@ fn invalid_repository_settings_and_protect_globs_are_rejected() {
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**
-    hint: correct the repository file, and check it with `treekeeper validate`
+    hint: correct the repository file, then check the file with `treekeeper validate`
     "#);
     fixture.configure("[delete]\nprotect = ['/a//b']\n");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"error[TK1110]: the machine configuration: "/a//b" in `protect`: a glob cannot have an empty segment or a trailing slash"#);
@@ -125,7 +125,7 @@ fn a_commit_without_tree_files_deletes_nothing() {
     INFO VCS Version: <empty>
     INFO ZK Version: <first>
     refused[TK1013]: the commit has no tree files and no mounts, but earlier commits defined 2 subtrees
-    hint: to follow a move, add `--path NEW --adopt` and set `git.path`; to define nothing on purpose, commit an empty `.zk` file
+    hint: if the files were moved, add `--path NEW --adopt` and set `git.path`; if the tree is meant to be empty, commit an empty `.zk` file
     ");
     assert_eq!(
         fixture.refusal(&["sync", "--prune-roots", "--allow-delete", "100"], 3),

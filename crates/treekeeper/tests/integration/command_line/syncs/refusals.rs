@@ -36,15 +36,15 @@ fn unreachable_zookeeper_is_reported_with_a_hint() {
     };
     assert_snapshot!(said(&["sync"]), @"
     error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
+    hint: check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); if the server requires TLS, configure [auth.tls]
     ");
     assert_snapshot!(said(&["status"]), @"
     error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
+    hint: check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); if the server requires TLS, configure [auth.tls]
     ");
     assert_snapshot!(said(&["stop"]), @"
     error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
+    hint: check that a server is listening at the address in --zookeeper (or TREEKEEPER_ZOOKEEPER); if the server requires TLS, configure [auth.tls]
     ");
 }
 
@@ -64,7 +64,7 @@ fn missing_chroot_is_reported_with_a_hint() {
     };
     assert_snapshot!(said(&["sync"]), @r#"
     error[TK1107]: the chroot /CHROOT/nowhere does not exist
-    hint: create it with `create /CHROOT/nowhere ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
+    hint: create the chroot with `create /CHROOT/nowhere ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
     "#);
     for arguments in [
         &["tree"][..],
@@ -84,20 +84,20 @@ fn all_stop_blocks_sync_unless_forced() {
     set_version(&fixture, "null");
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
-    refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
-    refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which overwrites all drift (with a backup), undoes the deployed commits that it lacks, takes over the cluster and lifts ALL STOP: `treekeeper sync --revision <next short> --force --repair --allow-rewind --adopt`
+    refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which overwrites all drift (with a backup), undoes the deployed commits that are not in the target commit's history, takes over the cluster and lifts ALL STOP: `treekeeper sync --revision <next short> --force --repair --allow-rewind --adopt`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
-    refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
@@ -106,8 +106,8 @@ fn all_stop_blocks_sync_unless_forced() {
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
-      - [TK1001] the cluster is stopped since TIME, by a host or by hand
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+      - [TK1001] the cluster is stopped since TIME (by a host or a manual edit)
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--force"]), @r#"
@@ -142,7 +142,7 @@ fn refusal_shows_the_stop_reason() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
-    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
 }
@@ -162,12 +162,12 @@ fn sync_fails_on_a_version_of_an_invalid_type() {
     }
     set_version(&fixture, "true");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
-    error[TK1114]: /hosts has the version true, which is not a string, a number, None or False
+    error[TK1114]: /hosts has the version true; expected a string, a number, None or False
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     set_version(&fixture, "[\"a\", 1]");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"
-    error[TK1114]: /hosts has the version ["a",1], which is not a string, a number, None or False
+    error[TK1114]: /hosts has the version ["a",1]; expected a string, a number, None or False
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     "#);
 }
@@ -197,7 +197,7 @@ fn sync_fails_when_the_hosts_znode_is_not_a_json_object() {
     fixture.session().set("/hosts", b"raw words");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1114]: /hosts holds data that is not a JSON object
-    hint: inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`
+    hint: inspect the znode with `treekeeper tree`, then set the cluster version with `treekeeper resume VERSION`
     ");
     assert_eq!(
         fixture.refusal(&["sync", "--force"], 1),
@@ -223,7 +223,7 @@ fn all_lagging_hosts_are_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     ");
@@ -234,7 +234,7 @@ fn all_lagging_hosts_are_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     ");
@@ -247,7 +247,7 @@ fn all_lagging_hosts_are_reported_in_order() {
       - [TK1002] host alpha has not converged (no version -> <first>)
       - [TK1002] host gamma has not converged (7 -> <first>)
       - [TK1002] host zeta has not converged (old -> <first>)
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     "#);
@@ -287,7 +287,7 @@ fn manually_created_lock_candidate_blocks_the_sync() {
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/by-hand--0000000000, created manually (not ephemeral, so it will never expire; data "jim was here")
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/by-hand--0000000000 (created manually, never expires, data "jim was here")
     hint: `treekeeper lock show` shows the queue; if the lock is no longer needed, run `treekeeper lock break /ZktoolsLocks/,hosts/by-hand--0000000000`
     "#);
 }
@@ -307,7 +307,7 @@ fn multiple_blockers_are_reported_together() {
     refused[TK1003]: <first short> is older than the deployed commit <next short>
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: pull, or rebase onto the deployed commit
-    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
+    hint: to deliberately undo the deployed commits, sync with `--allow-rewind`
     ");
 }
 
@@ -324,7 +324,7 @@ fn invalid_configuration_is_rejected_before_any_write() {
     assert_snapshot!(said("[git]\nurl = 'x'\nbrunch = 'main'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:3:1: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`");
     assert_snapshot!(said("lock = 'flock'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: lock must be one of `zktools`, `kazoo`, `both`, not `flock`");
     assert_snapshot!(said("lock = \n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: string values must be quoted, expected literal string");
-    assert_snapshot!(said("lock_wait = 'soon'\n"), @r#"error[TK1110]: lock_wait = "soon" is not a duration such as "30s""#);
+    assert_snapshot!(said("lock_wait = 'soon'\n"), @r#"error[TK1110]: lock_wait = "soon" is not a valid duration; expected a value such as "30s", up to one year"#);
     fixture.configure("");
     let output = fixture.treekeeper.run(&["sync", "--zookeeper", ","]).expect(1);
     assert_snapshot!(output.stderr, @r#"error[TK1110]: no server in the connection string ",""#);
@@ -360,22 +360,22 @@ fn sync_fails_on_state_with_an_unknown_schema_or_invalid_json() {
     let fixture = waiting();
     fixture.session().set("/treekeeper/state", br#"{"schema":99}"#);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
-    error[TK1115]: cannot read /treekeeper/state: its schema is 99, but this release reads 1
-    hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
+    error[TK1115]: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
+    hint: use the treekeeper release that wrote the state, or a newer release; if a manual edit damaged the state znode, delete the znode (the next sync recreates it)
     ");
     assert_snapshot!(fixture.printed(&["status"]), @"
-    Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
+    Broken: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1).
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
     health    unknown: the cluster's state cannot be read
-    drift     unknown: cannot read /treekeeper/state: its schema is 99, but this release reads 1
+    drift     unknown: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    problem   the tree cannot be compared: cannot read /treekeeper/state: its schema is 99, but this release reads 1
+    problem   the tree cannot be compared: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
     ");
     fixture.session().set("/treekeeper/state", b"not json");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1115]: cannot read /treekeeper/state: expected ident at line 1 column 2
-    hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
+    hint: use the treekeeper release that wrote the state, or a newer release; if a manual edit damaged the state znode, delete the znode (the next sync recreates it)
     ");
 }
 

@@ -118,7 +118,7 @@ fn signal_does_not_truncate_the_printed_result() {
     assert_eq!(printed["outcome"], "applied");
     assert_eq!(output.status.code(), Some(130));
     let said = String::from_utf8(output.stderr).unwrap();
-    assert!(said.ends_with("nothing is left for the next sync.\n"), "{said}");
+    assert!(said.ends_with("no changes remain for the next sync.\n"), "{said}");
 }
 
 /// A treekeeper that is killed ends nothing; whoever needs its mirror next does.
@@ -156,14 +156,14 @@ fn sigterm_finishes_in_flight_batches_and_the_next_sync_completes_the_plan() {
     let output = ended(running).expect(143);
     let last = output.stderr.lines().last().unwrap_or_default();
     assert_eq!(
-        last, "hint: run `treekeeper sync` to repair it",
+        last, "hint: run `treekeeper sync` to repair the tree",
         "{}",
         output.stderr
     );
     assert!(
         output
             .stderr
-            .contains("batches were applied, which is marked as incomplete")
+            .contains("batches were applied, and the sync is marked as incomplete")
     );
     assert_eq!(fixture.candidates(), Vec::<String>::new());
     assert_eq!(fixture.version(), false);
@@ -183,13 +183,13 @@ fn sigterm_waits_for_the_in_flight_transaction() {
     // On a busy machine the signal is heard after that.
     let said = scrubbed(&talk(&output));
     let said = said.replace(
-        "warning: the plan was applied, but could not be verified: interrupted\n",
+        "warning: the plan was applied but could not be verified: interrupted\n",
         "",
     );
     assert_snapshot!(said, @r#"
     + /a
     Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
-    SIGTERM arrived after the operation had finished; nothing is left for the next sync.
+    SIGTERM arrived after the operation finished; no changes remain for the next sync.
     "#);
 }
 

@@ -30,7 +30,7 @@ fn unchanged_tree_does_not_bump_the_version() {
     let said = r"
     INFO VCS Version: <readme>
     INFO ZK Version: <first>
-    <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = TREE).
+    <readme short> has the same tree as the deployed commit <first short>, so the cluster version is unchanged (bump = TREE).
     ";
     let lines = |text: &str| {
         text.replace("\"tree\"", "TREE")
@@ -71,7 +71,7 @@ fn unchanged_tree_does_not_bump_the_version() {
     assert_snapshot!(plan, @r#"
     Nothing to change: 1 znode is in sync.
     Plan for commit <readme short> "Edit" (branch main):
-    <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = "tree").
+    <readme short> has the same tree as the deployed commit <first short>, so the cluster version is unchanged (bump = "tree").
     "#);
     let json: Value = serde_json::from_str(&fixture.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(fixture.words(&json["stays_at"].to_string()), "\"<first>\"");

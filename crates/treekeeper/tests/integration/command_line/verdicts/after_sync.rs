@@ -148,7 +148,7 @@ fn sync_after_an_interruption_warns_of_skipped_optional_commands() {
     assert!(
         fixture
             .said(&["sync", "--quiet"])
-            .contains("sh for /app/** has not run")
+            .contains("sh for /app/** did not run")
     );
     fixture.commit("third", &FILES);
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");

@@ -81,10 +81,10 @@ fn a_configset_in_use_keeps_its_config_and_a_schema() {
         r#"{"configName":"shop"}"#,
         r#"{"moved":{"configName":"other"}}"#,
     );
-    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr uses it for the collections products, solr8");
-    assert_snapshot!(solr.refusal(&[SCHEMA, WORDS]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr uses it for the collections products, solr8");
+    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr uses this configset for the collections products, solr8");
+    assert_snapshot!(solr.refusal(&[SCHEMA, WORDS]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr uses this configset for the collections products, solr8");
     let backup = ("c/shop/schema.xml.bak", "<schema/>");
-    assert_snapshot!(solr.refusal(&[CONFIG, backup]), @"the plan leaves /configs/shop without a schema, and Solr uses it for the collections products, solr8");
+    assert_snapshot!(solr.refusal(&[CONFIG, backup]), @"the plan leaves /configs/shop without a schema, and Solr uses this configset for the collections products, solr8");
     solr.sync(&[CONFIG, ("c/shop/schema.xml", "<schema/>")]);
     assert_eq!(
         solr.fixture.session().children("/configs/shop"),
@@ -97,7 +97,7 @@ fn custom_schema_name_from_solrconfig_is_recognized() {
     let solr = Solr::with_products();
     let text = r#"<config><str name="managedSchemaResourceName">fields.xml</str></config>"#;
     solr.sync(&[(CONFIG.0, text), ("c/shop/fields.xml", "<schema/>")]);
-    assert_snapshot!(solr.refusal(&[(CONFIG.0, text)]), @"the plan leaves /configs/shop without a schema, and Solr uses it for the collection products");
+    assert_snapshot!(solr.refusal(&[(CONFIG.0, text)]), @"the plan leaves /configs/shop without a schema, and Solr uses this configset for the collection products");
 }
 
 #[test]
@@ -140,14 +140,14 @@ fn an_unused_configset_is_removed() {
 fn solr_under_a_chroot_is_detected() {
     let solr = Solr::new("/search/solr");
     solr.collection("products", "", r#"{"products":{"configName":"shop"}}"#);
-    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /search/solr/configs/shop without solrconfig.xml, and Solr uses it for the collection products");
+    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /search/solr/configs/shop without solrconfig.xml, and Solr uses this configset for the collection products");
 }
 
 #[test]
 fn unreadable_collections_block_only_configset_removal() {
     let solr = Solr::new("");
     solr.collection("products", "", "not JSON");
-    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr may use it: /collections/products/state.json cannot be read");
+    assert_snapshot!(solr.refusal(&[]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr may use this configset: /collections/products/state.json cannot be read");
     solr.sync(&[CONFIG, SCHEMA]);
 
     let solr = Solr::new("");
@@ -160,7 +160,11 @@ fn unreadable_collections_block_only_configset_removal() {
     wait(client.create("/collections", b"", &closed, CreateMode::Persistent)).unwrap();
     solr.commit(&[]);
     let refused = solr.fixture.treekeeper.run(&["sync", "--json"]).expect(3);
-    assert!(refused.stdout.contains("may use it: /collections cannot be read"));
+    assert!(
+        refused
+            .stdout
+            .contains("may use this configset: /collections cannot be read")
+    );
     solr.sync(&[CONFIG, SCHEMA]);
     assert!(!solr.fixture.session().exists("/configs/shop/lang"));
 }
@@ -173,7 +177,7 @@ fn a_plan_against_a_snapshot_warns_of_a_removal() {
     solr.commit(&[]);
     let said = run(&["plan", "--against", "snapshot.json", "--json"]).stdout;
     assert!(
-        said.contains("/configs/shop without solrconfig.xml; a sync is refused if"),
+        said.contains("/configs/shop without solrconfig.xml; a sync will be refused if"),
         "{said}"
     );
 }

@@ -81,7 +81,7 @@ fn modified_failed_change_deploys_with_a_warning_for_each_znode() {
                 .expect(0)
                 .stderr;
             assert!(
-                said.contains("brings back the change of /app, /crm from"),
+                said.contains("reintroduces the change to /app, /crm from"),
                 "{said}"
             );
         }
@@ -100,7 +100,7 @@ fn a_forced_or_retried_commit_warns_of_the_failed_change() {
         }
         let said = fixture.run(&format!("{sync} --cluster dev-1")).expect(0).stderr;
         assert!(
-            said.contains(&format!("brings back the change of /app from {culprit:.12}")),
+            said.contains(&format!("reintroduces the change to /app from {culprit:.12}")),
             "{said}"
         );
     }
@@ -119,7 +119,7 @@ fn daemon_notifies_when_a_failed_change_is_redeployed() {
     fixture.wait_until_idle();
 
     fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n")]);
-    let warning = format!("brings back the change of /app from {culprit:.12}");
+    let warning = format!("reintroduces the change to /app from {culprit:.12}");
     wait("the notification", || text_of(&events).contains(&warning));
 }
 
@@ -159,7 +159,7 @@ fn monorepo_commits_are_blamed_only_for_their_own_znodes() {
     };
     let before = rows();
     insta::assert_snapshot!(before, @r#"
-    failed    these commits were deployed together, and any of them can be the cause:
+    failed    these commits were deployed together, and any of them may be the cause:
     failed    <mounted short> "Edit": /conf/x
     failed    <value short> "Edit": /a
     failed    <deletion short> "Edit": /a/old
@@ -189,7 +189,7 @@ fn automatic_rollback_reports_overwritten_drift() {
     );
     let status = fixture.run("status").stdout;
     assert!(
-        status.contains("overwritten changes from outside git at /crm"),
+        status.contains("overwrote changes made outside git at /crm"),
         "{status}"
     );
 }
@@ -202,7 +202,7 @@ fn suggested_revert_omits_commits_without_znode_changes() {
 
     let status = fixture.run("status --fetch --cluster dev-1").stdout;
     let step = status.lines().find(|line| line.starts_with("next")).unwrap();
-    assert!(step.contains("first push a revert"), "{status}");
+    assert!(step.contains(" push a revert"), "{status}");
     assert!(!step.contains(&readme[..12]), "{status}");
 }
 

@@ -54,7 +54,7 @@ fn a_daemon_rolls_back_once_notifies_and_deploys_the_next_commit() {
     for command in ["plan".to_owned(), format!("plan --server http://{address}")] {
         let output = fixture.run(&command).expect(0);
         assert!(
-            (output.stdout + &output.stderr).contains("it failed here before"),
+            (output.stdout + &output.stderr).contains("the commit already failed in this cluster"),
             "{command}"
         );
     }
@@ -77,7 +77,7 @@ fn a_daemon_rolls_back_once_notifies_and_deploys_the_next_commit() {
             .run("sync")
             .expect(3)
             .stderr
-            .contains("it failed here before")
+            .contains("the commit already failed in this cluster")
     );
 
     let fix = fixture.push(2);
@@ -227,7 +227,7 @@ fn host_failure_fails_the_commit_without_a_daemon() {
     for command in ["plan", "sync"] {
         let output = fixture.run(command);
         assert!(
-            (output.stdout + &output.stderr).contains("it failed here before"),
+            (output.stdout + &output.stderr).contains("the commit already failed in this cluster"),
             "{command}"
         );
     }

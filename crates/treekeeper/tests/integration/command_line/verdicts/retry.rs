@@ -48,7 +48,7 @@ fn daemon_retries_the_commit_immediately_in_the_named_cluster() {
     daemon.line_with("TK1025");
 
     let retry = format!("retry {commit} --server http://{address} --token-file token");
-    assert_snapshot!(fixture.run(&retry).expect(64).stderr.lines().next().unwrap(), @"error: this daemon has several clusters, and the request names none");
+    assert_snapshot!(fixture.run(&retry).expect(64).stderr.lines().next().unwrap(), @"error: this daemon manages several clusters, but the request does not specify a cluster");
     fixture.run(&format!("{retry} --cluster b")).expect(0);
     fixture.wait_for_verdict("b", &commit, "passed");
 }

@@ -76,11 +76,16 @@ fn backup_is_restored_when_solr_rejects_the_first_commit() {
 
     // Nothing brings the refused files back.
     assert!(!shop.said("status", 0).contains("--repair"));
-    assert!(shop.said("sync --repair", 3).contains("refused files"));
+    assert!(
+        shop.said("sync --repair", 3)
+            .contains("which the application refused")
+    );
     shop.run("resume --heal").expect(0);
     let (_daemon, address) = shop.serve(&["--drift", "heal"]);
     wait("the withheld heal", || {
-        state(&address)["problems"].to_string().contains("refused files")
+        state(&address)["problems"]
+            .to_string()
+            .contains("which the application refused")
     });
     assert_eq!(
         shop.fixture.session().text("/configs/shop/solrconfig.xml"),
@@ -129,7 +134,7 @@ fn required_hook_failing_after_a_rollback_is_retried() {
         }
         let status = || fixture.run("status").stdout;
         assert!(status().contains("is owed"));
-        assert_eq!(status().contains("automatic retries have ended"), !has_daemon);
+        assert_eq!(status().contains("automatic retries remain"), !has_daemon);
 
         fs::remove_file(down).unwrap();
         let _daemon = has_daemon.then(|| fixture.serve(&[]));
@@ -187,7 +192,7 @@ fn redeploying_a_failed_tree_requires_its_commit_id() {
 
     let said = shop.said(&format!("sync --revision {bad:.12}"), 9);
     assert!(
-        said.contains("warning: <bad short> is accepted because its id was named"),
+        said.contains("warning: <bad short> is accepted because its id was specified"),
         "{said}"
     );
 }
@@ -223,7 +228,7 @@ fn history_marks_failures_and_rollback_treats_numbers_as_step_counts() {
     let said = shop.said("rollback 2", 0);
     assert!(
         said.contains(
-            "counted back 2 deployments, to <first short>; row #2 of the history is <second short>"
+            "the target is 2 deployments back, at <first short>; row #2 of the history is <second short>"
         ),
         "{said}"
     );

@@ -66,7 +66,7 @@ fn commit_rejected_by_solr_is_rolled_back_and_not_redeployed() {
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
         Reloaded the collection shop.
         error[TK1027]: <bad short> failed and was rolled back to <first short>: Solr refused to reload shop: Error loading class 'solr.SerchHandler'
-        hint: push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
+        hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
         "#) }
         assert_eq!(
             (shop.version(), shop.verdict(&bad)),

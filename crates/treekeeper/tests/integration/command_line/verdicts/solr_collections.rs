@@ -55,8 +55,8 @@ fn collections_lists_differences_from_the_deployed_commit() {
     logs        other-configset  logs       1       1/1     catalog
     new         missing          shop       0       0/0
     shop        ok               shop       1       1/1     catalog
-    warning: catalog is the name of an alias, and is not created
-    warning: half is half created: check in Solr's log whether its creation has ended
+    warning: catalog is the name of an alias, so the collection is not created
+    warning: half is partially created: check Solr's log to see whether the creation has finished
     warning: logs uses the configset logs, but is declared with shop
     ");
 
@@ -64,7 +64,8 @@ fn collections_lists_differences_from_the_deployed_commit() {
     session.set("/aliases.json", br#"{"collection": {"shop": "logs"}}"#);
     let said = shop.said("collections", 0);
     assert!(
-        said.contains("half has a shard without") && said.contains("its requests go to logs"),
+        said.contains("half has a shard with no")
+            && said.contains("requests for that name are routed to logs"),
         "{said}"
     );
 
@@ -77,8 +78,8 @@ fn collection_creation_requires_confirmation_and_passing_preconditions() {
     let shop = deployed("new", "replicas = 2");
     assert_snapshot!(shop.said("collections --create --dry-run --quiet", 0), @"
     + new: configset shop, shards 1, replicas per shard 2
-    note: a collection that ZooKeeper has lost may still have an index on the disk, which creating it can destroy
-    warning: replicas of new must share a node: each shard has 2, and Solr has 1 node
+    note: a collection that is missing from ZooKeeper may still have an index on disk; creating the collection can destroy that index
+    warning: replicas of new will share a node: the replica count per shard is 2, but Solr has only 1 node
     ");
     shop.run("collections --create").expect(64);
     assert_eq!(
@@ -93,17 +94,17 @@ fn collection_creation_requires_confirmation_and_passing_preconditions() {
     shop.run("collections --create --yes --minimal").expect(3);
     assert!(
         shop.said("collections --create --yes --wait-timeout 1s", 1)
-            .contains("sees other live nodes")
+            .contains("reports different live nodes")
     );
     declare(&shop, "new", "shards = 201");
     shop.run("sync").expect(0);
     assert_snapshot!(shop.said("collections --create --yes", 3), @"
-    refused: this would create 201 cores; the limit is 200
+    refused: the command would create 201 cores; the limit is 200
     hint: declare fewer collections at a time, or create them in Solr
     ");
     shop.run("stop").expect(0);
     assert_snapshot!(shop.run("collections --create --yes").stderr, @"
-    refused[TK1001]: no collection is created during ALL STOP
+    refused[TK1001]: cannot create collections during ALL STOP
     hint: `treekeeper status` shows the next step
     ");
     assert_eq!(creations(&shop), 0);
@@ -115,9 +116,9 @@ fn collection_creation_aborts_when_an_old_index_exists() {
     assert_snapshot!(shop.said("collections --create --yes", 1), @"
     + a: configset shop, shards 1, replicas per shard 1
     + b: configset shop, shards 1, replicas per shard 1
-    note: a collection that ZooKeeper has lost may still have an index on the disk, which creating it can destroy
-    error: Solr did not create a: another core is already defined there, so an old index is on the disk; repeating this command can destroy it
-    hint: first copy the directories of its cores out of each node's Solr home
+    note: a collection that is missing from ZooKeeper may still have an index on disk; creating the collection can destroy that index
+    error: Solr did not create a: another core is already defined there, so an old index exists on disk; repeating this command can destroy that index
+    hint: first copy the collection's core directories out of each node's Solr home
     ");
     assert_eq!(creations(&shop), 1);
     assert!(shop.said("audit", 0).contains("create the collection a"));
@@ -145,13 +146,13 @@ fn validate_reports_invalid_collection_declarations() {
         said.lines().next().unwrap_or_default().to_owned()
     });
     assert_snapshot!(first_lines.join("\n"), @r#"
-    error[TK1110]: `name` of a [[collection]] must be up to 200 letters, digits and `._-`, and begin with neither `.` nor `-`
+    error[TK1110]: `name` of a [[collection]] must consist of 1 to 200 letters, digits and `._-`, and must not begin with `.` or `-`
     error[TK1110]: the collection a is declared twice
     error[TK1110]: in the collection "a", `shards` must be at least 1
     error[TK1110]: in the collection "a", `replicas` or `tlog_replicas` must be at least 1
     error[TK1110]: unknown field `alias`, expected one of `name`, `configset`, `shards`, `replicas`, `tlog_replicas`, `pull_replicas`, `schema`
     error[TK1110]: in the collection "a", `schema` must be a file within the configset
-    warning[TK0588]: the collection a needs de.xml in the configset shop, which the repository lacks
+    warning[TK0588]: the collection a needs de.xml in the configset shop, which is not in the repository
     "#);
 }
 
@@ -187,7 +188,7 @@ fn a_shard_with_only_a_pull_replica_is_down() {
     );
     assert!(
         shop.said("collections --exit-code", 2)
-            .contains("that takes updates")
+            .contains("that accepts updates")
     );
 }
 
@@ -197,7 +198,7 @@ fn create_warns_when_the_collection_was_created_before() {
     shop.run("collections --create --yes").expect(1);
     let warns = || {
         shop.said("collections --create --dry-run", 0)
-            .contains("a was created before")
+            .contains("a existed before")
     };
     assert!(!warns());
 

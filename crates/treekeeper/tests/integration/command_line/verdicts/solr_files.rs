@@ -198,7 +198,7 @@ fn sync_warns_about_a_schema_rewritten_by_solr() {
     fixture
         .session()
         .set("/configs/shop/managed-schema.xml", b"<schema><one/></schema>");
-    assert!(edit("managed-schema.xml", "<two/>").contains("no longer includes it"));
+    assert!(edit("managed-schema.xml", "<two/>").contains("no longer includes that file"));
 }
 
 #[test]

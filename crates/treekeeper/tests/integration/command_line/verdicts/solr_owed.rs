@@ -17,7 +17,7 @@ fn next_sync_retries_an_owed_reload() {
     ~ /configs/shop/solrconfig.xml
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     error[TK1029]: the reload for /configs/shop is owed: URL responded with 401: check `credentials` or `token` in [solr]
-    hint: the daemon or the next `treekeeper sync` tries again; with `--drop-reload` it gives up
+    hint: the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`
     "#);
     for status in [403, 500, 503] {
         shop.node().outage = Some(status);
@@ -36,7 +36,7 @@ fn next_sync_retries_an_owed_reload() {
     shop.configure("");
     shop.node().outage = None;
     assert_snapshot!(shop.said("sync", 0), @"
-    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that.
+    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` checks for drift.
     Reloaded the collection shop.
     ");
     assert_eq!(

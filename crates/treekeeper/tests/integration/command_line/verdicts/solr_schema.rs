@@ -7,7 +7,7 @@ use treekeeper_testkit::waiting::wait;
 use crate::support::commands::solr_mock::Shop;
 use crate::support::requests::request;
 
-const FINDING: &str = "price: Int -> Float. shop holds this field, so Solr would misread the old values, and return wrong results.";
+const FINDING: &str = "price: Int -> Float. shop holds this field, so Solr would misread the old values and return wrong results.";
 
 fn schema(kind: &str) -> String {
     format!(
@@ -261,7 +261,7 @@ fn sync_reports_solr_changes_that_were_not_checked() {
     + /configs/new/solrconfig.xml
     ~ /configs/shop/solrconfig.xml
     note: new: not in use, so no collection has loaded the files
-    note: shop: handlers not tried in shop: /own
+    note: shop: handlers not tested in shop: /own
     Synced to <next short>: 5 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Reloaded the collection shop.
     "#);

@@ -17,7 +17,7 @@ fn demo_dashboard_shows_every_state() {
     browser.fill("#token", token);
     browser.press("Sign in");
     for word in [
-        "has failed and is still live",
+        "commit failed and is still live",
         "newest",
         "1 changed",
         "converged",

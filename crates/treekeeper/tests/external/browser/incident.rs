@@ -69,7 +69,7 @@ fn failed_canary_is_fixed_from_the_dashboard_after_a_leader_failover() {
     shows("2 of 2 converged");
 
     let bad = push(0);
-    shows("has failed and is still live");
+    shows("commit failed and is still live");
     shows(&format!("treekeeper rollback {good:.12} --force"));
     shows("0 of 2 converged");
     assert!(runs("web-2", &good));

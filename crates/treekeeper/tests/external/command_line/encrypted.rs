@@ -273,7 +273,7 @@ fn plaintext_is_limited_to_allowed_paths_and_never_quoted_in_errors() {
     error[TK1141]: solr/public/moved.age would be decrypted into /solr/public/moved, which `paths` in [decrypt.age] does not allow
     error[TK1141]: motto.age would be decrypted into /elsewhere, which `paths` in [decrypt.age] does not allow
     error[TK1141]: removing the suffix from solr/conf.json.age leaves a name that is empty or already in use
-    error[TK1141]: the plaintext of app.yaml.age has an error in line 2 [TK1307]
+    error[TK1141]: the plaintext of app.yaml.age has an error on line 2 [TK1307]
     error[TK1141]: the plaintext of app.properties.age has a key without a value
     ");
 }

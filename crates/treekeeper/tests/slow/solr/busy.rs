@@ -57,7 +57,7 @@ fn the_index_decides(shop: &Shop) {
     }
     define("color_s");
     let said = shop.commit_and_sync().expect(3).stderr;
-    assert!(said.contains("before). products holds this field"), "{said}");
+    assert!(said.contains("matched *_s). products holds this field"), "{said}");
     revert(shop);
     shop.commit_and_sync().expect(0);
 }

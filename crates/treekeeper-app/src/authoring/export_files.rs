@@ -152,7 +152,7 @@ pub(super) fn check_mountable(at: &ZnodePath, run_time_root: Option<&str>) -> Re
 /// there already.
 ///
 /// # Errors
-/// Fails if the repository file is unusable or has a different mount at the same znode, or as [`write`] does. No
+/// Fails if the repository file is unusable or has a different mount at the same znode, or as [`write()`] does. No
 /// file is left behind.
 pub fn write_mounted(files: &[(String, SharedBytes)], place: &Path, mount: &Mount) -> Result<(), Problem> {
     let file = RepositoryFile::read(Path::new(""))?;

@@ -150,7 +150,7 @@ pub struct Receipt {
     pub unfollowed: Option<String>,
     /// The commit's tree files, and its mounted files and directories.
     pub sources: Arc<[String]>,
-    /// See [`super::ValidFiles::mounts`].
+    /// See [`ValidFiles::mounts`](crate::operation::ValidFiles::mounts).
     pub mounts: Arc<[Mount]>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
     pub stays_at: Option<Revision>,

@@ -78,8 +78,8 @@ struct Overview {
     git_at: String,
     rollout: String,
     hosts: Vec<HostView>,
-    /// The numbers of present, converged and missing hosts.
-    there: usize,
+    /// The number of hosts, including the missing ones.
+    total: usize,
     converged: usize,
     missing: usize,
 }
@@ -314,7 +314,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
             .map(|it| it.text(Timestamp::now()))
             .unwrap_or_default(),
         hosts: hosts.take(HOSTS_MAX).collect(),
-        there: report.hosts().len(),
+        total: report.hosts().len() + report.missing().len(),
         converged: converged(report),
         missing: report.missing().len(),
     }

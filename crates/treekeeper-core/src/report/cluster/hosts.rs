@@ -134,12 +134,18 @@ impl HostsReport {
         text
     }
 
+    /// Returns the number of hosts that should converge: all except those that are offline and drained.
+    pub fn total(&self) -> usize {
+        let is_expected = |host: &&HostRow| host.state != HostState::Missing || host.drained.is_none();
+        self.hosts.iter().filter(is_expected).count()
+    }
+
     /// Summarizes the state of the hosts in one sentence.
     pub fn sentence(&self) -> String {
         let count = |state| self.hosts.iter().filter(|host| host.state == state).count();
         let there = self.hosts.len() - count(HostState::Missing);
-        let is_missing = |host: &&HostRow| host.state == HostState::Missing && host.drained.is_none();
-        let missing = self.hosts.iter().filter(is_missing).count();
+        let total = self.total();
+        let missing = total - there;
         let mut sentence = match (there, &self.version) {
             (0, _) => "No host is online".to_owned(),
             (_, None) => format!("{} with no cluster version to deploy", counted(there, "host")),
@@ -150,7 +156,7 @@ impl HostsReport {
             _ => format!(
                 "{} of {} converged",
                 count(HostState::Converged),
-                counted(there + missing, "host")
+                counted(total, "host")
             ),
         };
         if missing > 0 {

@@ -74,9 +74,10 @@ struct HostsPage {
     is_all: bool,
     /// Whether the cluster is known to have no hosts.
     is_empty: bool,
-    /// The numbers of known, present and converged hosts.
+    /// The number of known hosts, including drained hosts that are offline.
     all: usize,
-    there: usize,
+    /// The number of hosts that should converge.
+    total: usize,
     converged: usize,
     rows: Vec<Row>,
     /// The number of omitted hosts, and the link to them.
@@ -191,7 +192,6 @@ fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
 
     let all = hosts.len();
     let converged = count(HostState::Converged);
-    let there = all - count(HostState::Missing);
 
     hosts.retain(|host| filter.admits(host));
     let next = filter.from.saturating_add(ROWS_MAX);
@@ -218,7 +218,7 @@ fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
         is_all: filter.state.is_empty(),
         is_empty: all == 0 && report.hosts_unknown.is_none(),
         all,
-        there,
+        total: report.total(),
         converged,
         rows: shown.map(|host| Row::new(host)).collect(),
         more: (left_out > 0).then(|| (left_out, filter.address(&filter.state, &next.to_string()))),

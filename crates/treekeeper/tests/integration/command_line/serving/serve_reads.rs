@@ -213,3 +213,23 @@ fn hosts_page_filters_by_name_and_role() {
     assert_eq!(found("name=WEB"), [false, true, true]);
     assert_eq!(found("name=web&role=canary"), [false, false, true]);
 }
+
+#[test]
+fn hosts_page_progress_counts_missing_hosts_unless_they_are_drained() {
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
+    let session = fixture.session();
+    session.create("/hosts/web-1", session.text("/hosts").as_bytes());
+    session.create("/treekeeper/roster", b"");
+    for name in ["web-1", "web-2", "web-3"] {
+        session.create(&format!("/treekeeper/roster/{name}"), b"{}");
+    }
+    fixture.treekeeper.run(&["hosts", "drain", "web-3"]).expect(0);
+
+    let page = || get(&address, "/hosts").1;
+    wait("the hosts", || {
+        page().contains("1 of 2 hosts converged, 1 missing.")
+    });
+    let page = page();
+    assert!(page.contains(r#"<progress value="1" max="2""#), "{page}");
+}

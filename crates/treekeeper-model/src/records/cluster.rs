@@ -24,6 +24,7 @@ use crate::{
 
 pub use host_records::{
     Deploying, Drained, HostRecords, LastDeploy, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH,
+    named_canaries,
 };
 pub use hosts_path::HostsPath;
 pub use hosts_write::{CarriedVersion, HostsWrite};

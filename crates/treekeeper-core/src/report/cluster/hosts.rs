@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry};
-use treekeeper_model::{NAMED_MAX, counted, listed, printable, whole_seconds};
+use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry, named_canaries};
+use treekeeper_model::{counted, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 
 use crate::status::hosts::HostState;
@@ -256,8 +256,15 @@ pub fn skipped_canaries(cluster: &ClusterReading) -> Vec<String> {
 
 /// Returns the end of a sentence that names skipped canaries.
 pub fn skipped_text(canaries: &[String]) -> Option<String> {
-    let names = listed(canaries, NAMED_MAX);
-    (!canaries.is_empty()).then(|| format!("skipped the canary {names}, which was offline during the sync"))
+    let verb = match canaries.len() {
+        0 => return None,
+        1 => "was",
+        _ => "were",
+    };
+    let canaries = named_canaries(canaries);
+    Some(format!(
+        "skipped {canaries}, which {verb} offline during the sync"
+    ))
 }
 
 /// Returns the hosts in the roster that are offline.
@@ -329,15 +336,15 @@ impl RolloutReport {
             left => format!("{before}{}{after}", counted(left, "other host")),
         };
         if !self.failed.is_empty() {
-            let failed = listed(&self.failed, NAMED_MAX);
+            let failed = named_canaries(&self.failed);
             return format!(
-                "failed on the canary {failed}{}",
+                "failed on {failed}{}",
                 others("; ", " will not deploy this cluster version")
             );
         }
         if !self.pending.is_empty() {
-            let pending = listed(&self.pending, NAMED_MAX);
-            return format!("waiting for the canary {pending}{}", others(", then ", ""));
+            let pending = named_canaries(&self.pending);
+            return format!("waiting for {pending}{}", others(", then ", ""));
         }
         let from = self.opens_at.filter(|at| *at > now);
         let from = from.map_or_else(String::new, |at| format!(" from {at}"));

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterVersion, DataVersion, LiveNode, LiveTree, Observed, RecordFault, Text, ZnodePath, printable,
+    ClusterVersion, DataVersion, LiveNode, LiveTree, NAMED_MAX, Observed, RecordFault, Text, ZnodePath,
+    listed, printable,
 };
 
 /// The parent of the roster entries. A host's agent writes its entry when it starts and when it deploys.
@@ -242,6 +243,12 @@ impl Rollout {
     pub fn is_of(&self, version: &ClusterVersion) -> bool {
         *version == ClusterVersion::Text(Text::from(self.version.as_str()))
     }
+}
+
+/// Returns `the canary a` or `the canaries a, b`, safe to print.
+pub fn named_canaries(names: &[String]) -> String {
+    let noun = if names.len() == 1 { "canary" } else { "canaries" };
+    format!("the {noun} {}", printable(&listed(names, NAMED_MAX)))
 }
 
 /// The roster and the rollout of a cluster.

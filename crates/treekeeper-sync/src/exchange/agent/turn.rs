@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use treekeeper_model::cluster::{HostRecords, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
+use treekeeper_model::cluster::{
+    HostRecords, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH, named_canaries,
+};
 use treekeeper_model::{
     ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
 };
@@ -298,7 +300,7 @@ impl<M: Machine> Agent<M> {
             // A canary may be waiting for a role lock that this host has kept, which would be a deadlock.
             self.yield_role(client, &pending).await?;
             return Ok(hold(
-                format!("the canary {} must deploy this version first", names(&pending)),
+                format!("{} must deploy this version first", named_canaries(&pending)),
                 watches,
                 POLL_INTERVAL,
             ));

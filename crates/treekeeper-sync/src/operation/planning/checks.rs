@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::cluster::Rollout;
+use treekeeper_model::cluster::{Rollout, named_canaries};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
@@ -295,8 +295,9 @@ impl Deployment<'_> {
             return;
         };
         if !rollout.skipped.is_empty() {
-            let names = listed(&rollout.skipped_names(), NAMED_MAX);
-            receipt.warn_once(format!("skipping the canary {names}, which is offline"));
+            let canaries = named_canaries(&rollout.skipped);
+            let verb = if rollout.skipped.len() == 1 { "is" } else { "are" };
+            receipt.warn_once(format!("skipping {canaries}, which {verb} offline"));
         }
         if self.context.hosts.are_canaries_drained(self.cluster) {
             let warning = "every canary is drained, so all hosts deploy this version at once";

@@ -154,3 +154,24 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
         assert!(text.contains("cannot repair its files: disk full"), "{text}");
     }
 }
+
+#[test]
+fn several_canaries_are_named_in_the_plural() {
+    let hosts = vec![
+        host("web-1", "old", "deploying"),
+        host("web-3", "old", "deploying"),
+    ];
+    let mut reading = cluster(r#"{"version":"new"}"#, hosts);
+    let Observed::Known(Some(rollout)) = &mut reading.host_records.as_mut().unwrap().rollout else {
+        panic!("no rollout")
+    };
+    rollout.canaries.push("web-3".to_owned());
+    rollout.skipped = vec!["db-1".to_owned(), "db-2".to_owned()];
+
+    let text = said(&reading);
+    assert!(text.contains("waiting for the canaries web-1, web-3."), "{text}");
+    assert!(
+        text.contains("skipped the canaries db-1, db-2, which were offline"),
+        "{text}"
+    );
+}

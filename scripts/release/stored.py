@@ -26,8 +26,9 @@ def write(program: Path, record: Path) -> None:
     since_0_5_0 = (moved, skipped, remembered)
     since_0_6_0 = (remembered_stop,)
     since_0_7_0 = (holding, reasons)
+    since_0_8_0 = (authors,)
     first = (synced, half_applied, stopped, pinned, paused, services)
-    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0):
+    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0, *since_0_8_0):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
                 continue
@@ -38,6 +39,8 @@ def write(program: Path, record: Path) -> None:
             if scene in since_0_6_0 and not lab.has("collections"):
                 continue
             if scene in since_0_7_0 and lab.run("help states").returncode != 0:
+                continue
+            if scene in since_0_8_0 and "--add" not in lab.output("init --help"):
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -329,6 +332,13 @@ def reasons(lab: Lab, record: Path) -> None:
     lab.output("pause --reason 'kernel upgrade'")
     lab.output("pause --sync --until 2100-01-01T00:00:00Z --reason 'database migration'")
     dump(lab, record, "reasons")
+
+
+def authors(lab: Lab, record: Path) -> None:
+    """Two authors have paused automatic syncs, and the second one for a shorter time."""
+    for author, year in (("ann@ci", 2101), ("bob@ci", 2100)):
+        lab.output(f"pause --sync --until {year}-01-01T00:00:00Z", {"TREEKEEPER_ACTOR": author})
+    dump(lab, record, "authors")
 
 
 def expect_exit(lab: Lab, line: str, code: int) -> None:

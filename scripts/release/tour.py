@@ -20,7 +20,8 @@ READS = "status plan drift hosts history history/1 tree znode?path=/shop blame?p
 
 
 def observe(program: Path) -> Iterator[str]:
-    for scene in (files, deployments, inspection, refusals, interventions, recovery, health, stages, agent, daemon):
+    first = (files, deployments, inspection, refusals, interventions, recovery, health, stages, agent, daemon)
+    for scene in (*first, adoption):
         with open_lab(program) as lab:
             yield from scene(lab)
 
@@ -208,6 +209,13 @@ def daemon(lab: Lab) -> Iterator[str]:
     lab.commit("/shop\n/shop\n")
     counts("treekeeper_blocked")
     yield from metrics("serve", ask("GET", "/metrics")[1])
+
+
+def adoption(lab: Lab) -> Iterator[str]:
+    client = lab.client()
+    for path in ("/till/size", "/mail/batch"):
+        client.create(path, b"4", makepath=True)
+    yield from step(lab, "", "init adopted --add /till", "init adopted --add /mail", "serve --retire")
 
 
 def metrics(command: str, text: str) -> Iterator[str]:

@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 7, "0.1.0 to 0.7.0 are recorded");
+        assert!(releases.len() >= 8, "0.1.0 to 0.8.0 are recorded");
         releases
     }
 
@@ -53,6 +53,11 @@ impl Release {
     /// Returns the releases whose agents hold their version after a restore, and whose holds have reasons.
     pub fn with_holding_agents() -> impl Iterator<Item = Release> {
         Release::with_remembered_stops().filter(|release| release.version != "0.6.0")
+    }
+
+    /// Returns the releases that keep each author's pause.
+    pub fn with_pauses_by_author() -> impl Iterator<Item = Release> {
+        Release::with_holding_agents().filter(|release| release.version != "0.7.0")
     }
 
     pub fn path(&self, name: &str) -> String {

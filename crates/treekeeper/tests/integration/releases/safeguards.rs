@@ -402,3 +402,21 @@ fn status_shows_hold_reasons_stored_by_earlier_releases() {
         }
     }
 }
+
+#[test]
+fn each_authors_pause_holds_until_it_is_resumed() {
+    for release in Release::with_pauses_by_author() {
+        let cluster = Cluster::restore(&release, "authors.json");
+        let pauses = || columns(&cluster.json(0, &["status"])["pauses"], &["by", "until"]);
+        assert_eq!(
+            pauses(),
+            json!([
+                ["ann@ci", "2101-01-01T00:00:00Z"],
+                ["bob@ci", "2100-01-01T00:00:00Z"]
+            ])
+        );
+
+        cluster.json(0, &["resume", "--sync"]);
+        assert_eq!(pauses(), json!([]));
+    }
+}

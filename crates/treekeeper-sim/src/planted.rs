@@ -9,6 +9,8 @@ pub enum Harm {
     Flapping,
     /// The reload fails.
     Refused,
+    /// The deploy fails on every host.
+    Undeployable,
 }
 
 /// A bad value.
@@ -33,7 +35,7 @@ pub const SOLR_CORES: [&str; 2] = ["shop_shard1_replica_n0", "shop_shard1_replic
 /// The data of a damaged record.
 pub const DAMAGED: &[u8] = b"damaged";
 
-const HARMS: [Harm; 3] = [Harm::Unhealthy, Harm::Flapping, Harm::Refused];
+const HARMS: [Harm; 4] = [Harm::Unhealthy, Harm::Flapping, Harm::Refused, Harm::Undeployable];
 
 impl Planted {
     /// Returns it as a property's value.

@@ -163,6 +163,8 @@ pub enum Bug {
     UnreadableIsEmpty,
     /// A host's failure is always blamed on the commit.
     CommitBlamedForHost,
+    /// The hosts are blamed for every commit that was rolled back.
+    HostsBlamedForCommit,
     /// An automatic sync does not check the pauses under the lock.
     PauseUnchecked,
     /// An agent does not store the writes of `/hosts` that it has seen.

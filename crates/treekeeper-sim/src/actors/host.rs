@@ -19,6 +19,7 @@ use super::treekeeper::access;
 use super::{Hardware, Scene};
 use crate::checker::{Deploy, Limits, Who};
 use crate::driver::micros;
+use crate::planted::Harm;
 use crate::process::{Access, Session, SessionError};
 use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, Micros, SECOND};
@@ -310,7 +311,17 @@ impl Machine for Host<'_> {
                 world.crash();
                 std::future::pending().await
             }
-            Some(hardware) => hardware == Hardware::Broken,
+            Some(hardware) => {
+                let harmful = world.with_checker(|checker| checker.harmful());
+                let is_undeployable = harmful.iter().any(|(_, harm)| *harm == Harm::Undeployable);
+                let fails = hardware == Hardware::Broken || is_undeployable;
+                if fails {
+                    self.scene
+                        .machines
+                        .note_failure(&self.rules.place, version.clone(), hardware);
+                }
+                fails
+            }
             None => !is_calm && world.per_mille(80),
         };
         if !fails {

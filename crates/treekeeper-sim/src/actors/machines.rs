@@ -22,6 +22,14 @@ pub struct Machines {
     all: RefCell<Vec<Machine>>,
     /// The version of every deploy that has succeeded.
     deploys: RefCell<Vec<serde_json::Value>>,
+    /// Every deploy that has failed, oldest first.
+    failures: RefCell<Vec<FailedDeploy>>,
+}
+
+struct FailedDeploy {
+    place: String,
+    version: serde_json::Value,
+    hardware: Hardware,
 }
 
 struct Machine {
@@ -69,6 +77,26 @@ impl Machines {
     /// Returns the version of every deploy that has succeeded.
     pub fn deploys(&self) -> Vec<serde_json::Value> {
         self.deploys.borrow().clone()
+    }
+
+    /// Returns whether a commit has failed only on broken machines, one of which then failed on another version.
+    pub fn are_at_fault_for(&self, commit: &str) -> bool {
+        let failures = self.failures.borrow();
+        let mut of_commit = failures.iter().filter(|failure| failure.version == commit);
+        let has_failed_again = |(index, first): (usize, &FailedDeploy)| {
+            let mut later = failures[index..].iter();
+            first.version == commit && later.any(|it| it.place == first.place && it.version != commit)
+        };
+        of_commit.all(|failure| failure.hardware == Hardware::Broken)
+            && failures.iter().enumerate().any(has_failed_again)
+    }
+
+    pub(super) fn note_failure(&self, place: &str, version: serde_json::Value, hardware: Hardware) {
+        self.failures.borrow_mut().push(FailedDeploy {
+            place: place.to_owned(),
+            version,
+            hardware,
+        });
     }
 
     pub(super) fn at(&self, place: &str) -> Option<Hardware> {

@@ -40,7 +40,7 @@ impl OnCall {
         let fleet = &Rc::clone(&self.fleet);
         let cluster = self.scene(0).world.below(fleet.clusters.len() as u64) as usize;
         let scene = &self.scene(cluster);
-        let event = scene.world.below(if scene.machines.is_empty() { 19 } else { 25 });
+        let event = scene.world.below(if scene.machines.is_empty() { 19 } else { 26 });
         scene
             .world
             .trace(|| format!("event {event} in cluster {cluster}"));
@@ -80,6 +80,7 @@ impl OnCall {
                 scene.machines.set(HOSTS[1], Hardware::Dying);
                 author::push_good(scene);
             }
+            24 => author::push_bad(fleet, Harm::Undeployable),
             _ => {
                 let host = HOSTS[1].to_owned();
                 self.run(cluster, Action::Drain(DrainBody { host, end: false }))

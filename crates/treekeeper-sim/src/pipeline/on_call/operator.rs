@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
-use treekeeper_core::promotion::{Cause, LedgerChange, VerdictState, Wait};
+use treekeeper_core::promotion::{Cause, LedgerChange, Verdict, VerdictState, Wait};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
+use treekeeper_core::status::{ClusterCondition, ClusterStatus, Condition, Kind};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::{Drained, RosterEntry};
 use treekeeper_model::code::Code;
@@ -68,17 +68,24 @@ impl OnCall {
     }
 
     pub(super) fn status(&self, cluster: usize) -> ClusterStatus {
-        let status = self.scene(0).daemons.statuses.borrow()[&cluster].clone();
-        if self.scene(0).setting.bug != Some(Bug::CommitBlamedForHost) {
-            return status;
-        }
-        status.amended(|known| {
-            if let Some((reading, _)) = &mut known.cluster
-                && let Some(failure) = &mut Arc::make_mut(&mut reading.observation).convergence.failure
-            {
-                failure.blame = Blame::Commit;
+        let mut status = self.scene(0).daemons.statuses.borrow()[&cluster].clone();
+        match self.scene(0).setting.bug {
+            Some(Bug::CommitBlamedForHost) => status.amended(|known| {
+                if let Some((reading, _)) = &mut known.cluster
+                    && let Some(failure) = &mut Arc::make_mut(&mut reading.observation).convergence.failure
+                {
+                    failure.blame = Blame::Commit;
+                }
+            }),
+            Some(Bug::HostsBlamedForCommit) => {
+                if status.has(Kind::RolledBack) && status.verdict().is_some_and(Verdict::has_failed_on_hosts)
+                {
+                    status.conditions.push(Condition::HostsAtFault);
+                }
+                status
             }
-        })
+            _ => status,
+        }
     }
 
     pub(super) fn blame(&self, invariant: &'static str, cluster: usize, what: &str) {
@@ -383,6 +390,23 @@ impl OnCall {
         }
     }
 
+    /// N3: a retry lifts the failures of a commit, which only the machines that the story has broken can excuse.
+    fn check_retry(&mut self, cluster: usize, commit: &str) {
+        let is_excused = self.scene(cluster).machines.are_at_fault_for(commit);
+        let is_live = self
+            .scene(cluster)
+            .world
+            .with_checker(|checker| checker.is_at(commit));
+        for value in self.bad_values(commit) {
+            let value = (cluster, value);
+            if is_excused && !self.unhealthy.contains(&value) {
+                self.failed.remove(&value);
+            } else if self.failed.contains(&value) && !is_live {
+                self.blame("N3", cluster, "the retry deploys a failed value");
+            }
+        }
+    }
+
     /// Runs the action of a step, and checks N3 to N5, and N7.
     async fn take(&mut self, cluster: usize, step: &Step, action: &Action) {
         let world = self.scene(cluster).world.clone();
@@ -393,10 +417,8 @@ impl OnCall {
             _ => (None, "on call: decisions"),
         };
         world.count(count);
-        // Hosts that fail on the rollback's target too have shown nothing about the commit's values.
-        if matches!(action, Action::Retry(_)) && before.has(Kind::HostsAtFault) {
-            self.failed
-                .retain(|value| value.0 != cluster || self.unhealthy.contains(value));
+        if let Action::Retry(retry) = action {
+            self.check_retry(cluster, &retry.commit);
         }
         let has_failed = |commit: &str| {
             self.bad_values(commit)

@@ -123,14 +123,18 @@ impl Checker {
         }
     }
 
-    /// Notes which commit a sync that keeps drift starts from, where that is beyond doubt.
+    /// Notes the commit that a sync replaces, and whether one that keeps drift starts from it beyond doubt.
     pub(super) fn note_kept_from(&mut self, operation: Operation) {
         let state = |key| self.mirror.property(STATE, key);
+        let replaced = state("commit").and_then(Value::as_str).map(str::to_owned);
         let is_clean = state("phase") == Some(&Value::from("clean"));
         let from =
             state("commit").filter(|it| is_clean && self.mirror.property(HOSTS, "version") == Some(it));
         let from = from.and_then(Value::as_str).map(str::to_owned);
         let record = &mut self.records[operation.0];
+        if record.writes == 1 {
+            record.replaced = replaced;
+        }
         if record.writes == 1 && record.permit.keeps && !record.permit.any_history && !record.permit.adopt {
             record.kept_from = from;
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use memkeeper::database::{Applied, Data, Transaction};
 use serde_json::Value;
 
-use crate::commit::{Properties, STRING_VALUE, is_within};
+use crate::commit::{Properties, STRING_VALUE};
 
 /// The decoded data of a znode (docs/reference/tree-format.md, "What is stored").
 #[derive(Clone, Debug, PartialEq)]
@@ -108,11 +108,10 @@ impl Mirror {
         }
     }
 
-    /// Counts the znodes and the `wanted` paths in these subtrees as written by others just now.
-    pub fn leave_to_others(&mut self, subtrees: &[String], wanted: Vec<String>) {
-        let paths = self.nodes.keys().cloned().chain(wanted);
-        let paths = paths.filter(|path| subtrees.iter().any(|subtree| is_within(path, subtree)));
-        self.written.extend(paths.map(|path| (path, self.now)));
+    /// Counts these paths as written by others just now.
+    pub fn leave_to_others(&mut self, paths: Vec<String>) {
+        self.written
+            .extend(paths.into_iter().map(|path| (path, self.now)));
     }
 
     /// Goes back to an earlier tree: it counts as a write by others to whatever that changes.

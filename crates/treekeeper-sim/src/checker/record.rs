@@ -87,6 +87,8 @@ pub(super) struct Record {
     pub is_unsaved: bool,
     /// The commit whose drift it must keep.
     pub kept_from: Option<String>,
+    /// The commit that the state named before the first write.
+    pub replaced: Option<String>,
     pub is_done: bool,
 }
 

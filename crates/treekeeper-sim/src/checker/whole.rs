@@ -28,12 +28,7 @@ impl Checker {
             self.records[operation.0].permit.keeps,
             self.records[operation.0].kept_from.clone(),
         );
-        let held = self.records[operation.0].permit.held.clone();
-        let wanted = self
-            .meaning(&revision)
-            .map(|it| it.stored.keys().cloned().collect())
-            .unwrap_or_default();
-        self.mirror.leave_to_others(&held, wanted);
+        self.excuse_paused_drift(operation, &revision);
         let is_checked = !keeps || from.is_some();
         if let Some(difference) = is_checked
             .then(|| self.difference(&revision, from.as_deref(), observed))
@@ -44,6 +39,30 @@ impl Checker {
         self.deployed = Some(revision);
         self.is_ours = !keeps;
         self.observed = observed;
+    }
+
+    /// Excuses the znodes whose self-healing is paused, unless the sync's commit changes them.
+    fn excuse_paused_drift(&mut self, operation: Operation, revision: &str) {
+        let record = &self.records[operation.0];
+        let held = record.permit.held.clone();
+        if held.is_empty() {
+            return;
+        }
+        let Some(replaced) = record.replaced.clone() else {
+            return;
+        };
+        let mut stored = |revision: &str| self.meaning(revision).map(|it| it.stored.clone());
+        let Some((before, after)) = stored(&replaced).zip(stored(revision)) else {
+            return;
+        };
+
+        let paths = self.mirror.nodes.keys().chain(after.keys());
+        let excused: Vec<String> = paths
+            .filter(|path| held.iter().any(|subtree| is_within(path, subtree)))
+            .filter(|path| before.get(*path) == after.get(*path))
+            .cloned()
+            .collect();
+        self.mirror.leave_to_others(excused);
     }
 
     /// I1: after a sync without faults the tree is the commit; `strictly` counts edits by other clients too.

@@ -15,6 +15,9 @@ use crate::random::Random;
 /// The znodes that every commit defines below `/app`.
 pub(super) const PATHS: [&str; 3] = ["/app/a", "/app/b", SOLR_FILE];
 
+/// A znode with one key, which only some commits define.
+pub(super) const GROUP: &str = "/app/group";
+
 /// Returns the first commit.
 pub(super) fn first(random: &mut Random, setting: &Setting) -> Commit {
     let nodes = PATHS.map(|path| (path.to_owned(), good(random, setting)));
@@ -45,6 +48,23 @@ pub(super) fn push_large(scene: &Scene) {
             scene.world.draw(|random| good(random, &scene.setting)),
         );
     }
+    push_files(scene, "pushed", files);
+}
+
+/// Pushes a good commit that defines [`GROUP`].
+pub(super) fn push_group(scene: &Scene) {
+    let (mut files, _) = changed(scene);
+    for path in [GROUP.to_owned(), format!("{GROUP}/key")] {
+        let value = scene.world.draw(|random| good(random, &scene.setting));
+        files[0].nodes.insert(path, value);
+    }
+    push_files(scene, "pushed", files);
+}
+
+/// Pushes a good commit that does not define [`GROUP`].
+pub(super) fn push_without_group(scene: &Scene) {
+    let (mut files, _) = changed(scene);
+    files[0].nodes.retain(|path, _| !path.starts_with(GROUP));
     push_files(scene, "pushed", files);
 }
 
@@ -158,8 +178,20 @@ fn changed(scene: &Scene) -> (Vec<FileModel>, &'static str) {
 /// Pushes a new bad value, in one of the usual znodes or in a new top-level one.
 pub(super) fn push_bad(fleet: &Fleet, harm: Harm) {
     let scene = &fleet.clusters[0].scene;
-    let (world, (mut files, path)) = (&scene.world, changed(scene));
-    let stage = world.below(fleet.stages.len() as u64 + 1).saturating_sub(1) as usize;
+    let change = changed(scene);
+    let stage = scene.world.below(fleet.stages.len() as u64 + 1).saturating_sub(1);
+    plant(fleet, change, harm, stage as usize);
+}
+
+/// Pushes a new bad value that harms this stage and the later ones.
+pub(super) fn push_bad_for(fleet: &Fleet, harm: Harm, stage: usize) {
+    plant(fleet, changed(&fleet.clusters[0].scene), harm, stage);
+}
+
+fn plant(fleet: &Fleet, change: (Vec<FileModel>, &str), harm: Harm, stage: usize) {
+    let scene = &fleet.clusters[0].scene;
+    let world = &scene.world;
+    let (mut files, path) = change;
     let harm = match harm {
         // Without a soak there are too few checks.
         Harm::Flapping if fleet.stages[stage].soak.is_zero() => Harm::Unhealthy,

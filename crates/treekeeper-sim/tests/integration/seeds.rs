@@ -145,6 +145,10 @@ fn following_the_suggested_next_step_is_safe_and_terminates() {
         "attributed commits",
         "restores",
         "stops over failed trees lifted",
+        "removed keys",
+        "amended commits",
+        "plans after a rollback by hand",
+        "failures with two causes",
     ] {
         assert!(played.counts.get(&format!("on call: {what}")) >= 10, "{what}");
     }

@@ -40,7 +40,7 @@ impl OnCall {
         let fleet = &Rc::clone(&self.fleet);
         let cluster = self.scene(0).world.below(fleet.clusters.len() as u64) as usize;
         let scene = &self.scene(cluster);
-        let event = scene.world.below(if scene.machines.is_empty() { 19 } else { 26 });
+        let event = scene.world.below(if scene.machines.is_empty() { 22 } else { 30 });
         scene
             .world
             .trace(|| format!("event {event} in cluster {cluster}"));
@@ -71,16 +71,23 @@ impl OnCall {
             16 => self.fail_among_other_commits().await,
             17 => self.push_several(),
             18 => self.roll_back_needlessly(cluster).await,
-            19 | 23 => self.join_broken(cluster).await,
-            20 | 21 => {
+            19 => self.remove_key_beside_another(cluster).await,
+            20 => self.amend_deployed_commit(cluster).await,
+            21 => self.push_over_manual_rollback(cluster).await,
+            22 | 23 => self.join_broken(cluster).await,
+            24 | 25 => {
                 scene.machines.set(HOSTS[1], Hardware::Broken);
                 author::push_good(scene);
             }
-            22 => {
+            26 => {
                 scene.machines.set(HOSTS[1], Hardware::Dying);
                 author::push_good(scene);
             }
-            24 => author::push_bad(fleet, Harm::Undeployable),
+            27 => {
+                author::push_bad_for(fleet, Harm::Undeployable, 0);
+                self.follow_to_the_end().await;
+            }
+            28 => self.fail_for_different_causes().await,
             _ => {
                 let host = HOSTS[1].to_owned();
                 self.run(cluster, Action::Drain(DrainBody { host, end: false }))

@@ -2,6 +2,7 @@
 //!
 //! docs/internals/testing.md states its rules, from N1 on.
 
+mod claims;
 mod events;
 mod operator;
 

@@ -104,6 +104,13 @@ impl OnCall {
         });
     }
 
+    /// Returns the clusters of a cluster's stage.
+    fn stage_of(&self, cluster: usize) -> Vec<usize> {
+        let stage = |cluster: usize| Some(&self.fleet.clusters[cluster].rules.stage.as_ref()?.name);
+        let clusters = 0..self.fleet.clusters.len();
+        clusters.filter(|other| stage(*other) == stage(cluster)).collect()
+    }
+
     /// Returns the numbers of a commit's bad values.
     fn bad_values(&self, commit: &str) -> Vec<u64> {
         let commit = self.scene(0).repository.get(commit);
@@ -244,12 +251,11 @@ impl OnCall {
             Action::Retry(body) => {
                 let retry = LedgerChange::Retry(vec![crate::git::revision(&body.commit)]);
                 let now = Clock::of(&scene.world).time();
-                let stage = |cluster: usize| Some(&self.fleet.clusters[cluster].rules.stage.as_ref()?.name);
                 self.fleet
                     .checker
                     .iter()
                     .for_each(|checker| checker.borrow_mut().retry(&body.commit));
-                for member in (0..self.fleet.clusters.len()).filter(|other| stage(*other) == stage(cluster)) {
+                for member in self.stage_of(cluster) {
                     change_ledger(&self.fleet, member, |ledger, reading| {
                         ledger.apply("", &retry, reading, now)
                     })
@@ -307,7 +313,7 @@ impl OnCall {
     }
 
     /// Follows the first step that acts until there is a wait or a decision, and takes that decision.
-    async fn follow(&mut self, cluster: usize) {
+    pub(super) async fn follow(&mut self, cluster: usize) {
         let scene = self.scene(cluster);
         for _ in 0..=ACTS_MAX {
             let status = self.status(cluster);
@@ -418,7 +424,9 @@ impl OnCall {
         };
         world.count(count);
         if let Action::Retry(retry) = action {
-            self.check_retry(cluster, &retry.commit);
+            for member in self.stage_of(cluster) {
+                self.check_retry(member, &retry.commit);
+            }
         }
         let has_failed = |commit: &str| {
             self.bad_values(commit)

@@ -1,0 +1,147 @@
+//! The events after which the story knows the truth of a verdict, a warning or a manual edit (N13 to N15).
+
+use memkeeper::database::CreateMode;
+use treekeeper_core::admission::{SyncRequest, Trigger};
+use treekeeper_core::controller::{Connection as _, Run, Service as _, deploy};
+use treekeeper_core::status::Kind;
+use treekeeper_model::OnDrift;
+use treekeeper_sync::action::{Action, Override, Overrides, RollbackBody, SyncBody};
+use treekeeper_sync::operation::{Mode, Receipt};
+
+use super::events::HOSTS;
+use super::operator::OnCall;
+use crate::actors::{Hardware, Plain, Service};
+use crate::checker::Who;
+use crate::pipeline::{author, operator};
+use crate::planted::Harm;
+use crate::process::Token;
+use crate::time::SECOND;
+
+/// A znode that every commit defines, and that none changes.
+const UNCHANGED: &str = "/app/configs";
+
+impl OnCall {
+    /// N13: a commit removes a group in which another client has a key. Nobody writes after its sync.
+    pub(super) async fn remove_key_beside_another(&mut self, cluster: usize) {
+        let scene = self.scene(cluster);
+        author::push_group(&scene);
+        self.follow_to_the_end().await;
+
+        let client = Plain::open(&scene, Who::OtherClient, SECOND).await;
+        let theirs = format!("{}/theirs", author::GROUP);
+        client.create(&theirs, b"{}", CreateMode::Persistent).await;
+        client.close().await;
+        author::push_without_group(&scene);
+        self.settle().await;
+
+        let status = self.status(cluster);
+        if status
+            .commit()
+            .is_some_and(|commit| commit.as_str() == scene.repository.tip().revision)
+        {
+            scene.world.count("on call: removed keys");
+            if status.verdict().is_some_and(|verdict| verdict.differs.is_some()) {
+                self.blame("N13", cluster, "the verdict waits for a write that nobody made");
+            }
+        }
+    }
+
+    /// N14: the deployed commit is amended. Its changes are still told from a manual edit, which `keep` spares.
+    pub(super) async fn amend_deployed_commit(&mut self, cluster: usize) {
+        let scene = self.scene(cluster);
+        author::push_good(&scene);
+        self.follow_to_the_end().await;
+
+        let client = Plain::open(&scene, Who::OtherClient, SECOND).await;
+        client.set(UNCHANGED, br#"{"value":"by hand"}"#, -1).await;
+        client.close().await;
+        author::push_amended(&scene);
+        self.settle().await;
+        let accept = SyncBody {
+            overrides: Overrides::from_iter([Override::AllowRewind]),
+            ..SyncBody::default()
+        };
+        self.run(cluster, Action::Sync(accept)).await;
+        self.settle().await;
+
+        let amended = scene.repository.tip();
+        if self.fleet.clusters[cluster].on_drift == OnDrift::Keep
+            && scene
+                .world
+                .with_checker(|checker| checker.is_at(&amended.revision))
+        {
+            scene.world.count("on call: amended commits");
+            if !self.status(cluster).has(Kind::Drifted) {
+                self.blame("N14", cluster, "the sync has overwritten a manual edit");
+            }
+        }
+    }
+
+    /// N15: after a rollback by hand, the plan of an unrelated commit warns that the change returns.
+    pub(super) async fn push_over_manual_rollback(&mut self, cluster: usize) {
+        let scene = self.scene(cluster);
+        author::push_good(&scene);
+        self.follow_to_the_end().await;
+        let undone = author::push_good(&scene);
+        self.follow_to_the_end().await;
+        if scene.repository.tip().revision != undone.revision {
+            return;
+        }
+
+        self.proven.remove(&cluster);
+        let rollback = RollbackBody::new("1".to_owned(), Overrides::default());
+        self.run(cluster, Action::Rollback(rollback)).await;
+        self.settle().await;
+        author::push_other_service_over(&scene, &undone);
+        self.settle().await;
+
+        if self.status(cluster).has(Kind::Pinned)
+            && let Some(plan) = self.plan(cluster).await
+        {
+            scene.world.count("on call: plans after a rollback by hand");
+            if !plan.warnings.iter().any(|warning| warning.contains("/app/")) {
+                self.blame("N15", cluster, "the plan brings a change back without a warning");
+            }
+        }
+    }
+
+    /// A bad commit meets a broken machine in one cluster of the first stage, and the health check in the other.
+    pub(super) async fn fail_for_different_causes(&mut self) {
+        if self.fleet.clusters.len() < 2 || !self.fleet.clusters[0].rules.has_probe {
+            return;
+        }
+        self.follow_to_the_end().await;
+
+        let scene = self.scene(0);
+        scene.machines.set(HOSTS[1], Hardware::Broken);
+        author::push_bad_for(&self.fleet, Harm::Unhealthy, 0);
+        self.settle().await;
+        operator::approve(&self.fleet).await;
+        self.settle().await;
+
+        // The operator sees to the hosts before anybody pushes a fix.
+        scene.machines.repair();
+        for _ in 0..3 {
+            Box::pin(self.follow(0)).await;
+        }
+        scene.world.count("on call: failures with two causes");
+    }
+
+    /// Returns the plan of the newest commit, if one can be made.
+    async fn plan(&self, cluster: usize) -> Option<Receipt> {
+        let service = Service::of_command(&self.fleet, cluster);
+        let mut connection = service.connect().await.ok()?;
+        let request = SyncRequest {
+            mode: Mode::Plan,
+            ..SyncRequest::default()
+        };
+        let mut run = Run {
+            connection: &mut connection,
+            updates: &(),
+            cancel: &Token::default(),
+        };
+        let planned = Box::pin(deploy::sync(&service, &request, &Trigger::Command, &mut run)).await;
+        connection.close().await;
+        planned.ok().filter(|receipt| receipt.plan.is_some())
+    }
+}

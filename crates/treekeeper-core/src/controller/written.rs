@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::{DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object};
+use treekeeper_model::{
+    DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, Zxid, json_object,
+};
 use treekeeper_sync::plan::{Change, Plan, between};
 
 use super::connection::ClusterClient;
@@ -94,12 +96,18 @@ impl Written {
         Some(merge.merged().0 == merge.live)
     }
 
-    /// Returns the written znodes that a plan of the same commit would change.
-    pub(super) fn differing(&self, drift: &Plan) -> Vec<String> {
+    /// Returns the written znodes that a plan of the same commit would change. `first_sync` is the transaction that
+    /// ended the first of the syncs, if it is known.
+    pub(super) fn differing(&self, drift: &Plan, first_sync: Option<Zxid>) -> Vec<String> {
+        // A sync leaves a deletion out to keep another client's child. Such a znode is older than the sync.
+        let was_kept = |change: &Change| match change {
+            Change::Delete { czxid, .. } => first_sync.is_some_and(|sync| *czxid < sync),
+            Change::Create { .. } | Change::Set { .. } => false,
+        };
         let paths = drift
             .changes
             .iter()
-            .filter(|change| self.has_written_keys(change) != Some(true))
+            .filter(|change| self.has_written_keys(change) != Some(true) && !was_kept(change))
             .map(Change::path)
             .filter(|path| self.paths.contains_key(path));
         paths.map(|path| path.as_str().to_owned()).collect()

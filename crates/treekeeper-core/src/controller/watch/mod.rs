@@ -8,11 +8,12 @@ mod undone;
 
 use std::time::Duration;
 
-use treekeeper_model::ClusterVersion;
+use treekeeper_model::{ClusterVersion, Observed, Revision, Zxid};
+use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Failure, FollowUpEnd, Outcome, Receipt};
 
 use self::response::ROLLBACKS_MAX;
-use super::connection::Connection;
+use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::steps::Steps;
@@ -253,10 +254,18 @@ impl<'a, S: Service> Watch<'a, S> {
             },
         ))
         .await;
-        match (Drift::measured(&receipt), &receipt.plan) {
-            (Drift::Unknown(why), _) => Err(Problem::error(why.to_string())),
-            (_, plan) => Ok(plan.iter().flat_map(|plan| written.differing(plan)).collect()),
+        if let Drift::Unknown(why) = Drift::measured(&receipt) {
+            return Err(Problem::error(why.to_string()));
         }
+
+        let first_sync = self
+            .unless(first_sync_since_pass(connection.session(), &seen.ledger))
+            .await?;
+        let differing = receipt
+            .plan
+            .iter()
+            .flat_map(|plan| written.differing(plan, first_sync));
+        Ok(differing.collect())
     }
 
     fn unless<T>(
@@ -304,4 +313,24 @@ impl<'a, S: Service> Watch<'a, S> {
             retried: None,
         })
     }
+}
+
+/// Returns the last transaction of the oldest sync after the last good commit; `None` if the history does not show it.
+async fn first_sync_since_pass(
+    session: &impl ClusterClient,
+    ledger: &Ledger,
+) -> Result<Option<Zxid>, Problem> {
+    let Observed::Known(history) = session.history().await? else {
+        return Ok(None);
+    };
+    let is_good = |commit: Revision| {
+        ledger.last_good() == Some(&commit)
+            || ledger
+                .verdict(&commit)
+                .is_some_and(|it| it.state == VerdictState::Passed)
+    };
+
+    let syncs = history.iter().rev().filter_map(PastSync::of);
+    let unproven = syncs.take_while(|sync| !Revision::parse(&sync.commit).is_some_and(is_good));
+    Ok(unproven.last().map(|sync| sync.zxid))
 }

@@ -428,3 +428,47 @@ fn http_health_check_passes_only_on_2xx() {
         fixture.run("sync --wait").expect(exit);
     }
 }
+
+/// Returns a cluster with a health check whose commit has passed, and has a group of keys.
+fn with_group() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("1s", "report"));
+    fixture.commit_tree("/app\n  workers = 1\n  /db\n    /url\n");
+    fixture.run("sync --wait").expect(0);
+    fixture
+}
+
+#[test]
+fn parent_kept_for_another_clients_child_does_not_delay_verdicts() {
+    for mode in ["keep", "never-overwrite"] {
+        let fixture = with_group();
+        fixture.session().create("/app/db/password", b"theirs");
+        fixture.push(1);
+        fixture.run(&format!("sync --on-drift {mode}")).expect(0);
+
+        fixture.session().delete("/app/db/password");
+        fixture.push(2);
+        fixture
+            .run(&format!("sync --on-drift {mode} --wait --wait-timeout 30s"))
+            .expect(0);
+        assert!(fixture.session().exists("/app/db"));
+    }
+}
+
+#[test]
+fn deleted_znode_that_is_created_again_delays_verdicts() {
+    let fixture = with_group();
+    fixture.push(1);
+    fixture.run("sync").expect(0);
+    fixture.session().create("/app/db", b"");
+    fixture.session().create("/app/db/password", b"theirs");
+
+    fixture.push(2);
+    let said = fixture
+        .run("sync --on-drift keep --wait --wait-timeout 3s")
+        .stderr;
+    assert!(
+        said.contains("another client changed /app/db after the sync"),
+        "{said}"
+    );
+}

@@ -73,6 +73,9 @@ pub(super) struct NotifiedState {
     /// Whether a reload is owed after an attempt without a verdict.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_delayed: bool,
+    /// Whether a search handler fails while that reload is owed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_failing_search: bool,
     /// When the last restore of ZooKeeper was noticed.
     #[serde(skip_serializing_if = "Option::is_none")]
     rewound_at: Option<Timestamp>,
@@ -313,11 +316,15 @@ impl NotifiedState {
             .chain(self.step_failed)
             .max();
 
-        // An owed reload is notified once, when an attempt first ends without a verdict.
-        if !std::mem::replace(&mut self.is_delayed, steps.is_delayed) && steps.is_delayed {
+        // An owed reload is notified when an attempt first ends without a verdict, and again if searches then fail.
+        let has_failing_search = report.has(Kind::SearchFails);
+        let is_worse =
+            (steps.is_delayed && !self.is_delayed) || (has_failing_search && !self.has_failing_search);
+        self.is_delayed = steps.is_delayed;
+        self.has_failing_search = has_failing_search;
+        if is_worse {
             news.extend(steps.owed.clone());
         }
-
         let commit = short(report.commit());
         news.iter().map(|why| format!("At {commit}, {why}.")).collect()
     }

@@ -45,6 +45,14 @@ pub struct HoldRow {
 impl ClusterStatus {
     /// Returns the briefing about the condition that determines the state.
     pub fn briefing(&self) -> Briefing {
+        if let Some(owed) = self.failing_search()
+            && self.failed_tree().is_none()
+        {
+            return Briefing {
+                headline: "Searches are failing, and the commit has no verdict.".to_owned(),
+                cause: Some(owed.to_owned()),
+            };
+        }
         if self.failed_tree().is_some() || self.rollback_headline().is_some() {
             return Briefing {
                 headline: self.headline(),
@@ -115,10 +123,6 @@ impl ClusterStatus {
             Is::Watching(_) => ("The deployed commit is being watched", None),
             Is::Observing => ("The tree is being compared", None),
             Is::Ungated(_) => ("The deployed commit bypassed the stages", None),
-            Is::SearchFails { .. } => (
-                "Searches are failing, and the commit has no verdict",
-                self.find(Kind::ReloadDelayed).map(Condition::message),
-            ),
             Is::Incomparable(_) | Is::NoRepository => ("The drift is unknown", message),
             _ => ("The health is unknown", message),
         }

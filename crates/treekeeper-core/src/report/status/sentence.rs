@@ -43,9 +43,7 @@ impl ClusterStatus {
         };
         match (leading, self.blockers().first()) {
             (Some(Condition::UnreadRecord(why)), _) => format!("The health is unknown: {why}."),
-            (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => {
-                format!("The tree was written, but {owed}.")
-            }
+            (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => written_but(owed),
             (Some(Condition::Observing), _) if known.newest.is_some() => {
                 format!("{own} The tree is being compared with the deployed commit.")
             }
@@ -71,6 +69,9 @@ impl ClusterStatus {
     /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
     pub fn headline(&self) -> String {
         let Some(failed) = self.failed_tree() else {
+            if let Some(owed) = self.failing_search() {
+                return written_but(owed);
+            }
             return self.rollback_headline().unwrap_or_else(|| match self.leading() {
                 // The notice of the restore follows.
                 Some(Condition::SyncsPaused(pause)) if pause.is_of_a_rewind() => self.briefing().headline,
@@ -86,6 +87,15 @@ impl ClusterStatus {
         } else {
             format!("The deployed commit {fate} and is still live.")
         }
+    }
+
+    /// Returns the owed reload whose searches fail, unless a stop comes first. Users notice that failure, so it precedes
+    /// any news of later commits.
+    pub(super) fn failing_search(&self) -> Option<&str> {
+        if !self.has(Kind::SearchFails) || self.has(Kind::Stopped) {
+            return None;
+        }
+        self.reading()?.after_sync.owed.as_deref()
     }
 
     /// Returns who has stopped the cluster and why, without a cause that is shown with the failed commit.
@@ -129,6 +139,10 @@ pub fn capitalized(text: &str) -> String {
         Some(initial) if is_word => initial.to_uppercase() + &text[1..],
         _ => text.to_owned(),
     }
+}
+
+fn written_but(owed: &str) -> String {
+    format!("The tree was written, but {owed}.")
 }
 
 fn drifted(known: &StatusInputs, cluster: &ReadingWithDrift) -> String {

@@ -2,6 +2,7 @@
 
 use insta::assert_snapshot;
 use serde_json::json;
+use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::solr_mock::Shop;
@@ -359,4 +360,32 @@ fn handler_failure_without_a_baseline_withholds_verdicts_until_resolved() {
         );
         assert!(!status.contains("no verdict"), "{status}");
     }
+}
+
+#[test]
+fn searches_that_fail_after_an_outage_are_announced_and_stay_in_the_headline() {
+    let shop = indexed();
+    let events = shop.fixture.treekeeper.file("events", "");
+    shop.configure(&format!(
+        "[[notify]]\nevents = ['after-sync-failed']\ncommand = ['sh', '-c', 'cat >> {}']\n",
+        events.display()
+    ));
+    shop.node().outage = Some(503);
+    commit_schema(&shop, "Int", "<x responds='400'/>");
+    let _daemon = shop.fixture.serve(&["--poll", "1s"]);
+    wait("the owed reload", || {
+        text_of(&events).contains("after-sync-failed")
+    });
+    assert!(!text_of(&events).contains("/select"));
+
+    shop.node().outage = None;
+    wait("the failing search", || text_of(&events).contains("/select"));
+
+    shop.fixture.commit("broken", &[("broken.zk", "/broken = (")]);
+    let status = shop.said("status --fetch", 0);
+    assert!(status.lines().next().unwrap().contains("/select"), "{status}");
+    assert!(
+        status.contains("state     blocked") && status.contains("broken.zk"),
+        "{status}"
+    );
 }

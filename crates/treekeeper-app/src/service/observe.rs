@@ -184,6 +184,7 @@ impl ClusterService {
             .outlook(member);
         if tip.is_none() {
             known.suspects = outlook.suspects;
+            known.retry_scope = outlook.retry_scope;
             return None;
         }
         known.note_outlook(&outlook);

@@ -76,6 +76,8 @@ pub struct ClusterDecision {
     pub held_back: Vec<SyncTarget>,
     /// If the stage has failed or rejected the cluster's commit: all such commits that the cluster had, with their warnings.
     pub suspects: Vec<(Revision, String)>,
+    /// The other clusters that a retry of this cluster's failed commit affects.
+    pub retry_scope: Option<super::RetryScope>,
     /// Whether other clusters store a stop for this cluster.
     pub is_stop_due: bool,
     /// Whether the cluster must read trees or store rejections for its stage.

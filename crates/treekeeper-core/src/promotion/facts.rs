@@ -8,7 +8,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{ClusterVersion, Observed, Revision};
-use treekeeper_sync::gate::{self, HostConvergence, Recurrence, UndoneChange};
+use treekeeper_sync::gate::{self, Blame, HostConvergence, Recurrence, UndoneChange};
 
 use super::branch::Branch;
 use super::calendar::Calendar;
@@ -91,6 +91,8 @@ pub struct ClusterHealth {
     pub trouble: Option<(ClusterBlocker, String)>,
     /// Why the hosts are not known to run the current commit, even if `trouble` is a more serious blocker.
     pub lag: Option<(ClusterBlocker, String)>,
+    /// Whether the hosts that failed on the commit which was rolled back have failed on the rollback's target too.
+    pub have_hosts_failed_again: bool,
 }
 
 /// A reason why a cluster cannot deploy another commit, the most serious first.
@@ -134,7 +136,16 @@ impl ClusterHealth {
             _ => lag.clone(),
         };
 
+        // The state records the second failure only once an operator lifts its stop.
+        let is_failing = hosts
+            .failure
+            .as_ref()
+            .is_some_and(|failure| failure.blame == Blame::Host);
+        let undone = cluster.state.state().and_then(|state| state.undone_deployment());
+
         ClusterHealth {
+            have_hosts_failed_again: undone
+                .is_some_and(|undone| undone.have_hosts_failed_again || is_failing),
             ledger,
             applying,
             is_deploying: false,

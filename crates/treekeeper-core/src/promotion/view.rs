@@ -93,6 +93,7 @@ impl StageView<'_> {
                 .cloned()
                 .unwrap_or_default(),
             suspects,
+            retry_scope: self.judge.facts.retry_scope(member),
             ..ClusterDecision::default()
         }
     }

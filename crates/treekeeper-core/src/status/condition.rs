@@ -14,7 +14,7 @@ use treekeeper_sync::plan::Counts;
 use super::attempt::Attempt;
 use super::inputs::{GitFailure, HeldBack};
 use crate::observation::DaemonPresence;
-use crate::promotion::{FailedChange, Verdict, Wait};
+use crate::promotion::{FailedChange, RetryScope, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};
 
 /// A fact about a cluster that an operator should know. The variants are in the order of their next steps.
@@ -128,6 +128,8 @@ pub enum Condition {
     HealingPaused(Pause),
     /// The hosts that could not deploy the commit which was rolled back have failed on the rollback's target too.
     HostsAtFault,
+    /// The commit that has failed here was also rejected in other clusters of the stage.
+    FailedInStage(RetryScope),
     /// No daemon is known to run. Only a command reports this.
     NoDaemon(NoDaemon),
     /// The next commit brings back nothing that was rolled back.
@@ -305,6 +307,7 @@ impl Condition {
                 format!("{commit:.12} was deployed outside the stages, bypassing their gates")
             }
             Self::HostsAtFault => "the hosts also failed to deploy the rollback's target".to_owned(),
+            Self::FailedInStage(scope) => format!("{:.12} was also rejected in other clusters", scope.commit),
             Self::NoDaemon(daemon) => daemon.presence.message().to_owned(),
             Self::Reverted => {
                 "the next commit does not reintroduce any change that was rolled back".to_owned()

@@ -196,6 +196,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
             Cause::Hosts(failed.hosts.clone()),
         )));
     }
+    all.extend(known.retry_scope.clone().map(Condition::FailedInStage));
     all.extend(reading.after_sync.refusal().cloned().map(Condition::Unloaded));
     all
 }
@@ -216,7 +217,15 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
         .state
         .state()
         .and_then(|state| state.undone_deployment());
-    if all.is_empty() && undone.is_some_and(|undone| undone.have_hosts_failed_again) {
+    // Broken hosts do not explain an older failure, or a failed health check.
+    let explains_failure = |commit: &Revision| {
+        let failed = reading
+            .verdict
+            .as_ref()
+            .filter(|it| it.state == VerdictState::Failed);
+        failed.is_none_or(|verdict| verdict.commit == *commit && verdict.has_failed_on_hosts())
+    };
+    if all.is_empty() && undone.is_some_and(|it| it.have_hosts_failed_again && explains_failure(&it.commit)) {
         all.push(Condition::HostsAtFault);
     }
     if hosts.is_waiting() {

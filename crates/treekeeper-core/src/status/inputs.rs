@@ -13,7 +13,9 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{ClusterDecision, Comparison, FailedChange, StageEvents, SyncTarget, Wait};
+use crate::promotion::{
+    ClusterDecision, Comparison, FailedChange, RetryScope, StageEvents, SyncTarget, Wait,
+};
 use crate::status::reading::ReadingWithDrift;
 
 /// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.
@@ -83,6 +85,8 @@ pub struct StatusInputs {
     pub relapse: Option<(Comparison, Option<Recurrence>)>,
     /// The commits of the cluster that its stage has failed or rejected, each with the warning.
     pub suspects: Vec<(Revision, String)>,
+    /// The other clusters that a retry of this cluster's failed commit affects.
+    pub retry_scope: Option<RetryScope>,
     /// Whether other clusters store a stop that this one has not applied yet.
     pub is_stop_due: bool,
 }
@@ -261,6 +265,7 @@ impl StatusInputs {
         self.released = released.map(|next| next.commit.clone());
         self.stage_news.clone_from(&outlook.news);
         self.suspects.clone_from(&outlook.suspects);
+        self.retry_scope.clone_from(&outlook.retry_scope);
         let held = |target: &SyncTarget| {
             Some(HeldBack {
                 commit: target.commit.clone(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_BRIEF_MAX, NAMED_MAX, Revision, ZnodePath, printable, shell_word};
+use treekeeper_model::{NAMED_BRIEF_MAX, NAMED_MAX, Revision, ZnodePath, listed, printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{
     Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
@@ -20,7 +20,7 @@ use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit, NoDaemon}
 use super::inputs::HeldBack;
 use super::{GitFailure, daemon_steps, host_steps};
 use crate::adoption::ignore_entry;
-use crate::promotion::{Rejection, Verdict, Wait};
+use crate::promotion::{Rejection, RetryScope, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 
 const FALSE_ALARM: &str = "if the failure was a false alarm, retry";
@@ -58,6 +58,11 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
         .iter()
         .flat_map(|condition| situation.steps_of(condition));
     let mut steps = distinct(review.into_iter().chain(others));
+    if let Some(scope) = situation.retry_scope() {
+        steps
+            .iter_mut()
+            .for_each(|step| name_retried_clusters(step, scope));
+    }
     if let Some(daemon) = situation.missing_daemon() {
         daemon_steps::adapt(&mut steps, daemon, conditions);
     }
@@ -71,7 +76,7 @@ pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
         condition.failed_tree().is_some()
             || matches!(
                 condition.kind(),
-                Kind::UnreadRecord | Kind::Stopped | Kind::HostsBroken | Kind::NoDaemon
+                Kind::UnreadRecord | Kind::Stopped | Kind::HostsBroken | Kind::FailedInStage | Kind::NoDaemon
             )
     };
     let mut relevant: Vec<Condition> = conditions.iter().filter(is_relevant).cloned().collect();
@@ -233,7 +238,7 @@ impl Situation<'_> {
                 self.of_hosts(condition)
             }
             Is::StillUnhealthy(verdict) => still_unhealthy(verdict),
-            Is::RolledBack(verdict) => Vec::from_iter(self.after_rollback(&verdict.commit)),
+            Is::RolledBack(verdict) => self.after_rollback(&verdict.commit),
             Is::Unloaded(_) if self.may_have_fix() => Vec::new(),
             Is::Unloaded(_) => vec![push_fix()],
 
@@ -276,7 +281,9 @@ impl Situation<'_> {
             Is::HeldBack(HeldBack {
                 wait: Wait::Rejected(rejection),
                 ..
-            }) if self.failed.is_none() => self.for_rejected(rejection),
+            }) if self.failed.is_none() || self.is_rolled_back_by_hand(rejection) => {
+                self.for_rejected(rejection)
+            }
             Is::HeldBack(held) => vec![held_back(held)],
             Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
                 vec![wait("wait for the lock to be released").showing(Subject::Lock)]
@@ -311,6 +318,7 @@ impl Situation<'_> {
             Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
             Is::BetweenBatches
             | Is::HostsAtFault
+            | Is::FailedInStage(_)
             | Is::NoDaemon(_)
             | Is::Reverted
             | Is::NeverSynced
@@ -320,17 +328,38 @@ impl Situation<'_> {
         }
     }
 
-    /// Returns the step after the rollback of a failed commit.
-    fn after_rollback(&self, failed: &Revision) -> Option<Step> {
-        if self.has(Kind::HostsAtFault) && !self.has(Kind::Reverted) {
+    /// Returns the steps after the rollback of a failed commit.
+    fn after_rollback(&self, failed: &Revision) -> Vec<Step> {
+        let mut steps = Vec::new();
+        if self.has(Kind::HostsAtFault) && !(self.has(Kind::Reverted) && self.may_have_fix()) {
             let text = "the hosts also failed to deploy the rollback's target, so retry";
-            return Some(safe_steps::retry(Decide, text, failed, None));
+            steps.push(safe_steps::retry(Decide, text, failed, None));
+            if self.is_commit_cleared() {
+                return steps;
+            }
         }
+
         if self.may_have_fix() {
-            self.review_of_fix()
+            steps.extend(self.review_of_fix());
         } else {
-            Some(push_fix())
+            steps.push(push_fix());
         }
+        steps
+    }
+
+    fn retry_scope(&self) -> Option<&RetryScope> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::FailedInStage(scope) => Some(scope),
+            _ => None,
+        })
+    }
+
+    /// Returns whether hosts explain every failure of the commit that was rolled back, also in the rest of the stage.
+    fn is_commit_cleared(&self) -> bool {
+        self.has(Kind::HostsAtFault)
+            && self
+                .retry_scope()
+                .is_none_or(|scope| scope.unexplained.is_empty())
     }
 
     /// Returns the step for a commit whose reload or verdict is due.
@@ -376,7 +405,7 @@ impl Situation<'_> {
         }
 
         let mut step = safe_steps::unpin();
-        if self.has(Kind::HostsAtFault) || self.has(Kind::Reverted) {
+        if self.is_commit_cleared() || self.has(Kind::Reverted) {
             step.text = "remove the pin".to_owned();
         }
         step
@@ -468,7 +497,7 @@ impl Situation<'_> {
 
     /// Returns what must come before the end of a hold, because that lets the newest commit in.
     fn before_lifting(&self) -> Option<Step> {
-        if self.has(Kind::HostsAtFault) {
+        if self.is_commit_cleared() {
             return None;
         }
         if self.has(Kind::RolledBack) && self.may_have_fix() {
@@ -603,6 +632,11 @@ impl Situation<'_> {
         let mut overrides = Overrides::from_iter(options);
         overrides.force |= self.has(Kind::Stopped) || self.has(Kind::HostsConverging);
         Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
+    }
+
+    /// Returns whether an operator has rolled this cluster back from a commit that had not failed.
+    fn is_rolled_back_by_hand(&self, rejection: &Rejection) -> bool {
+        self.has(Kind::Pinned) && rejection.cause == crate::promotion::Cause::RolledBack
     }
 
     /// Returns the steps for a commit that a stage has rejected.
@@ -798,7 +832,7 @@ impl Situation<'_> {
                 .join(" ");
             let text = format!("to follow this branch from now on, sync it with `{flags}`");
             return Some(Step {
-                consequences: command.consequences,
+                consequences: command.consequences.into_iter().map(str::to_owned).collect(),
                 ..Step::new(StepKind::Override, text)
             });
         }
@@ -864,6 +898,27 @@ impl Situation<'_> {
             (_, Some(_)) => Step::inspect("see why the sync cannot be finished", Subject::Plan),
             (_, None) => plain_sync("finish the sync"),
         }
+    }
+}
+
+/// Adds its effect on other clusters to a retry, which becomes an override if it clears a failure with another cause.
+fn name_retried_clusters(step: &mut Step, scope: &RetryScope) {
+    if !matches!(step.run(), Some(Action::Retry(_))) || step.commit.as_ref() != Some(&scope.commit) {
+        return;
+    }
+    let names = |clusters: &[String]| printable(&listed(clusters, NAMED_MAX)).into_owned();
+
+    if !scope.unexplained.is_empty() {
+        if step.kind != StepKind::Override {
+            step.kind = StepKind::Override;
+            "if the commit was not at fault, retry".clone_into(&mut step.text);
+        }
+        step.consequences
+            .push(format!("clears its failure in {}", names(&scope.unexplained)));
+    }
+    if !scope.redeployed.is_empty() {
+        step.consequences
+            .push(format!("redeploys it in {}", names(&scope.redeployed)));
     }
 }
 

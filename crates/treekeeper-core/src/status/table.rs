@@ -71,6 +71,7 @@ fn meaning(kind: Kind) -> Meaning {
         Ungated         => (None,                  None,                 W::Ungated,     None),
         HealingPaused   => (None,                  None,                 W::Ok,          None),
         HostsAtFault    => (None,                  None,                 W::Ok,          None),
+        FailedInStage   => (None,                  None,                 W::Ok,          None),
         NoDaemon        => (None,                  None,                 W::Ok,          None),
         Reverted        => (None,                  None,                 W::Ok,          None),
         Locked          => (None,                  None,                 W::Ok,          None),

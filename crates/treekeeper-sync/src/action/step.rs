@@ -17,7 +17,7 @@ pub struct Step {
     /// `None` if the step happens outside treekeeper.
     pub action: Option<StepAction>,
     /// The further effects of the action, as the words after "which".
-    pub consequences: Vec<&'static str>,
+    pub consequences: Vec<String>,
     /// Whether the command also waits for the verdict, because no daemon gives one.
     pub waits: bool,
 }
@@ -117,8 +117,8 @@ impl Step {
     }
 
     /// Adds a consequence.
-    pub fn which(mut self, consequence: &'static str) -> Step {
-        self.consequences.push(consequence);
+    pub fn which(mut self, consequence: impl Into<String>) -> Step {
+        self.consequences.push(consequence.into());
         self
     }
 

@@ -89,7 +89,7 @@ impl SyncCommand {
             consequences,
         } = self;
         let step = Step {
-            consequences,
+            consequences: consequences.into_iter().map(str::to_owned).collect(),
             ..Step::new(kind, text).of(&commit)
         };
         match deployer {

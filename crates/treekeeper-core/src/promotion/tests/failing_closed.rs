@@ -228,3 +228,22 @@ fn refusal_fails_an_unproven_rollback_target_without_another_rollback() {
     proven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
     assert_eq!(proven.current_verdict().unwrap().state, VerdictState::Passed);
 }
+
+#[test]
+fn retry_scope_names_the_failures_that_hosts_do_not_explain() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+ 2! 1", "1+ 2! 1", "1+"]);
+    let scope = |facts: &Facts| facts.retry_scope(&facts.members[1]).unwrap();
+    assert_eq!(scope(&facts).redeployed, ["prod-1", "prod-2"]);
+    assert_eq!(scope(&facts).unexplained, ["prod-2"]);
+
+    let place = own(&mut facts, 2).place(&commit('2')).unwrap();
+    own(&mut facts, 2).verdicts[place].watch.has_failed_on_hosts = true;
+    assert_eq!(scope(&facts).unexplained, ["prod-2"]);
+    facts.members[2].health.have_hosts_failed_again = true;
+    assert!(scope(&facts).unexplained.is_empty());
+
+    share(&mut facts);
+    forget(&mut facts, 2);
+    assert_eq!(scope(&facts).unexplained, ["prod-2"]);
+    assert_eq!(facts.retry_scope(&facts.members[3]), None);
+}

@@ -460,6 +460,12 @@ impl ClusterService {
             .await?;
         }
 
+        // A daemon may deploy the next commit as soon as the pin is gone, so that commit is compared first.
+        let relapse = match command {
+            Intervention::Unpin => self.relapse_warning(run).await,
+            _ => None,
+        };
+
         let mut ending = intervene::intervene(run.connection, command, &self.actor, run.cancel).await;
         // Resuming a whole stage must not fail because some of its clusters are running.
         if self.is_one_of_several && matches!(ending, Ending::Refused(Refusal::Running(_))) {
@@ -481,6 +487,7 @@ impl ClusterService {
         let next_steps = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.connection).await),
+                Ending::Unpinned { pin: Some(_), .. } => Vec::from_iter(relapse.map(Line::Warning)),
                 Ending::Paused => Vec::from_iter(intervene::pause_warning(run.connection).await),
                 Ending::Refused(Refusal::Running(_)) => {
                     // The cluster is not stopped, so the operator may have meant to end a pause.

@@ -160,6 +160,30 @@ impl ClusterService {
         Some(ClusterStatus::of(&known))
     }
 
+    /// Returns the warning that the end of a pin lets a change back in that was rolled back.
+    pub(super) async fn relapse_warning(&self, run: &Run<'_>) -> Option<String> {
+        let observe = async {
+            let reading = self.read_cluster(run.connection.session()).await.ok()?;
+            reading.cluster().pin()?;
+            let mut known = StatusInputs {
+                cluster: Some((reading, Timestamp::now())),
+                ..StatusInputs::default()
+            };
+
+            // Without the remote, the tip of the last fetch is the best guess.
+            let fetched = tokio::time::timeout(foresight::PLAN_MAX, self.resolve(None, run.cancel)).await;
+            let tip = match fetched {
+                Ok(Ok(tip)) => tip,
+                _ => self.repository().ok()?.source(None).last_fetched_tip()?,
+            };
+            let next = self.observe_fleet(Some(&tip), &mut known, run.cancel).await;
+            known.note_newest(&next.map_or(tip, |next| next.commit), Timestamp::now());
+            foresight::attribute(self, &mut known).await;
+            ClusterStatus::of(&known).relapse_warning()
+        };
+        run.cancel.run_until_cancelled(Box::pin(observe)).await?
+    }
+
     /// Records what the other clusters mean for this one, and returns the next commit if a stage has decided on `tip`.
     async fn observe_fleet(
         &self,

@@ -7,7 +7,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{ClusterVersion, Revision};
-use treekeeper_sync::gate::{Blame, Blocker, UndoneChange};
+use treekeeper_sync::gate::{Blame, Blocker, Recurrence, UndoneChange};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit, NoDaemon};
 use super::inputs::{HeldBack, StatusInputs};
@@ -344,10 +344,7 @@ fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
             all.push(Condition::Undeployed);
         }
     }
-    if let Some((compared, Some(recurrence))) = &known.relapse
-        && recurrence.changes.is_empty()
-        && relapse_comparison(known, reading).as_ref() == Some(compared)
-    {
+    if relapse(known, reading).is_some_and(|(_, recurrence)| recurrence.changes.is_empty()) {
         all.push(Condition::Reverted);
     }
     if reading.names_another_version() {
@@ -356,13 +353,25 @@ fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     all
 }
 
+/// Returns the next commit and the undone changes that it brings back, if they have been compared.
+pub(super) fn relapse<'a>(
+    known: &'a StatusInputs,
+    reading: &ReadingWithDrift,
+) -> Option<(&'a Revision, &'a Recurrence)> {
+    let (compared, recurrence) = known.relapse.as_ref()?;
+    if relapse_comparison(known, reading)? != *compared {
+        return None;
+    }
+    Some((&compared.commit, recurrence.as_ref()?))
+}
+
 /// Returns the comparison of the next commit with the change that the last rollback has undone.
 pub(super) fn relapse_comparison(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Comparison> {
     let current = reading.cluster().current()?;
     let failed = reading.ledger().and_then(|ledger| ledger.failed_range());
     let change = match failed {
         Some((since, verdict)) if verdict.commit != current => UndoneChange::between(since, &verdict.commit),
-        _ => UndoneChange::between(&current, &known.state()?.undone_deployment()?.commit),
+        _ => UndoneChange::of_last_rollback(reading.cluster())?,
     };
 
     let is_coming = |held: &&HeldBack| !matches!(held.wait, Wait::Rejected(_));

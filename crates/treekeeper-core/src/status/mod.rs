@@ -124,6 +124,20 @@ impl ClusterStatus {
         evaluate::relapse_comparison(&self.known, self.reading()?)
     }
 
+    /// Returns the warning that the next commit brings back a change that was rolled back, unless that blocks the
+    /// commit; safe to print.
+    pub fn relapse_warning(&self) -> Option<String> {
+        let (commit, recurrence) = evaluate::relapse(&self.known, self.reading()?)?;
+        let is_blocked = recurrence.is_whole && self.failed_range().is_some();
+        if recurrence.changes.is_empty() || is_blocked {
+            return None;
+        }
+        Some(format!(
+            "the next commit, {commit:.12}, reintroduces {}, which was rolled back; push a revert unless that is intended",
+            recurrence.description()
+        ))
+    }
+
     /// Returns the last reading.
     pub fn reading(&self) -> Option<&ReadingWithDrift> {
         self.known.reading()

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{
     DesiredTree, NAMED_BRIEF_MAX, NAMED_MAX, Revision, Share, Text, Value, ZnodePath, decode, listed,
     printable, write_json,
@@ -47,6 +48,12 @@ impl UndoneChange {
             failed: failed.clone(),
             origins: Vec::new(),
         }
+    }
+
+    /// Returns the change that the rollback to the deployed commit has undone, whether or not it had failed.
+    pub fn of_last_rollback(cluster: &ClusterReading) -> Option<UndoneChange> {
+        let undone = cluster.state.state()?.undone_deployment()?;
+        Some(UndoneChange::between(&cluster.current()?, &undone.commit))
     }
 
     /// Returns the znodes that `next` would bring back, given the trees of `since` and `failed`; `None` if the change

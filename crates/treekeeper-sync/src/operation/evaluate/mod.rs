@@ -15,7 +15,7 @@ use super::fetch::versions::Versions;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
-use crate::gate::{Policy, Recurrence, Target};
+use crate::gate::{Policy, Recurrence, Target, UndoneChange};
 use crate::plan::TreeDigest;
 
 /// The source of an operation's changes.
@@ -35,6 +35,8 @@ pub struct Evaluated {
     pub earlier: EarlierCommits,
     /// The failed changes that the commit brings back.
     recurrences: Vec<Recurrence>,
+    /// The same for the last rollback, if no failure has caused it. It is no gate.
+    rollback_recurrence: Option<Recurrence>,
 }
 
 /// A read-only view of an evaluated commit and the cluster that is to get it.
@@ -51,6 +53,7 @@ pub struct Deployment<'a> {
     pub desired: &'a Arc<DesiredTree>,
     pub earlier: &'a EarlierCommits,
     pub recurrences: &'a [Recurrence],
+    pub rollback_recurrence: Option<&'a Recurrence>,
 }
 
 /// Reads and checks the files of the commit.
@@ -89,6 +92,7 @@ pub async fn read_files(
         files,
         reencrypts: None,
         recurrences: Vec::new(),
+        rollback_recurrence: None,
         earlier,
     };
     let deployment = commit.deployment(reading);
@@ -102,7 +106,13 @@ pub async fn read_files(
     }
 
     commit.reencrypts = encrypted::reencrypted_digest(run, reading, &mut commit).await?;
-    commit.recurrences = commit.find_recurrences(run, reading).await?;
+    for change in &options.admission.undone {
+        let recurrence = commit.recurrence_of(change, run, reading).await?;
+        commit.recurrences.extend(recurrence);
+    }
+    if let Some(change) = commit.deployment(reading).change_undone_by_hand() {
+        commit.rollback_recurrence = commit.recurrence_of(&change, run, reading).await?;
+    }
     Ok(commit)
 }
 
@@ -117,30 +127,25 @@ impl Subject<'_> {
 }
 
 impl Evaluated {
-    /// Compares the commit with the failed changes whose commits can be read.
-    async fn find_recurrences(
+    /// Compares the commit with a change that was rolled back, if the commits of that change can be read.
+    async fn recurrence_of(
         &mut self,
+        change: &UndoneChange,
         run: &mut Run<'_>,
         reading: &Reading<'_>,
-    ) -> Result<Vec<Recurrence>, End> {
-        let mut found = Vec::new();
-        for change in &reading.operation.options.admission.undone {
-            while let Some(unread) = self
-                .deployment(reading)
-                .first_unread([change.since.clone(), change.failed.clone()])
-            {
-                self.read_earlier(run, reading, unread).await?;
-            }
-
-            let deployment = self.deployment(reading);
-            if let Some((since, failed)) = deployment
-                .tree_of(&change.since)
-                .zip(deployment.tree_of(&change.failed))
-            {
-                found.extend(change.recurrence(since, failed, deployment.desired));
-            }
+    ) -> Result<Option<Recurrence>, End> {
+        while let Some(unread) = self
+            .deployment(reading)
+            .first_unread([change.since.clone(), change.failed.clone()])
+        {
+            self.read_earlier(run, reading, unread).await?;
         }
-        Ok(found)
+
+        let deployment = self.deployment(reading);
+        let trees = deployment
+            .tree_of(&change.since)
+            .zip(deployment.tree_of(&change.failed));
+        Ok(trees.and_then(|(since, failed)| change.recurrence(since, failed, deployment.desired)))
     }
 
     /// Returns the deployment of this commit to a cluster.
@@ -162,6 +167,7 @@ impl Evaluated {
             desired: &self.files.desired,
             earlier: &self.earlier,
             recurrences: &self.recurrences,
+            rollback_recurrence: self.rollback_recurrence.as_ref(),
         }
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use treekeeper_model::cluster::{Rollout, named_canaries};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
-use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
+use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
 
 use super::{Draft, saved};
-use crate::gate::{self, Blocker, Withheld};
+use crate::gate::{self, Blocker, UndoneChange, Withheld};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -265,18 +265,37 @@ impl Deployment<'_> {
         }
     }
 
-    /// Returns a warning for each commit whose failed znodes this one brings back, unless that gets it refused.
+    /// Returns the change that the last rollback has undone, unless it has failed or this sync cannot bring it back.
+    pub fn change_undone_by_hand(&self) -> Option<UndoneChange> {
+        let change = UndoneChange::of_last_rollback(self.cluster)?;
+        let has_failed = self
+            .options
+            .admission
+            .undone
+            .iter()
+            .any(|it| it.failed == change.failed);
+        let goes_forward = self.policy.intent != Intent::Rollback && self.target.revision != change.since;
+        (goes_forward && !has_failed).then_some(change)
+    }
+
+    /// Returns a warning for each commit whose undone znodes this one brings back, unless that gets it refused.
     pub fn recurrence_warnings(&self) -> Vec<String> {
         let is_held = self.options.admission.holds_recurrence_in(&self.target.revision)
             && self.recurrences.iter().any(|recurrence| recurrence.is_whole);
         if is_held {
             return Vec::new();
         }
-        let changes = self.recurrences.iter().flat_map(|recurrence| &recurrence.changes);
-        changes
-            .map(|change| {
-                format!("this commit reintroduces {change}, which is part of a deployment that failed here")
-            })
+
+        let failed = self.recurrences.iter().flat_map(|recurrence| &recurrence.changes);
+        let failed = failed.map(|change| format!("{change}, which is part of a deployment that failed here"));
+        let by_hand = self
+            .rollback_recurrence
+            .iter()
+            .flat_map(|recurrence| &recurrence.changes);
+        let by_hand = by_hand.map(|change| format!("{change}, which was rolled back"));
+        failed
+            .chain(by_hand)
+            .map(|change| format!("this commit reintroduces {change}"))
             .collect()
     }
 

@@ -221,3 +221,30 @@ fn unpin_reports_that_syncs_are_still_paused() {
     let output = fixture.run("unpin --cluster dev-1").expect(0);
     assert!(fixture.both(&output).contains("Automatic syncs are still paused"));
 }
+
+#[test]
+fn plan_and_unpin_warn_that_a_change_rolled_back_by_hand_returns() {
+    for has_health_check in [false, true] {
+        let fixture = Fixture::new();
+        if has_health_check {
+            fixture.configure(&fixture.health("0s", "rollback"));
+        }
+        for workers in [1, 2] {
+            fixture.push(workers);
+            fixture.run("sync --wait").expect(0);
+        }
+        fixture.run("rollback 1").expect(0);
+
+        fixture.push_files(&[GOOD, OTHER]);
+        assert!(!fixture.said(&["plan"]).contains("reintroduces"));
+
+        fixture.push_files(&[("app.zk", "/app\n  workers = 2\n"), OTHER]);
+        for command in ["plan", "unpin", "sync"] {
+            let said = fixture.both(&fixture.run(command).expect(0));
+            assert!(
+                said.contains("reintroduces the change to /app"),
+                "{command}: {said}"
+            );
+        }
+    }
+}

@@ -88,14 +88,11 @@ impl News {
             text = shown(&text, TEXT_MAX).into();
         }
         let is_live = status.failed_tree().map(|failed| &failed.commit) == commit;
+        // The commits come after the truncation, so that a long cause cannot cut their list short.
         if matches!(
             event,
             Event::Stopped | Event::HostFailed | Event::DeploymentFailed | Event::RolledBack
-        ) && let Some(change) = status
-            .failed_change()
-            .filter(|change| Some(&change.failed) == commit)
-            && let Some(origin) = change.origin()
-            && !text.contains(&origin)
+        ) && let Some(origin) = commit.and_then(|commit| origin_of_failure(status, commit))
         {
             text = text.words(&format!(" The change comes from {origin}."));
         }
@@ -340,6 +337,13 @@ impl NotifiedState {
         self.failing = failing.iter().map(|host| host.name.clone()).collect();
         (!new.is_empty()).then(|| format!("Failed: {}.", listed(&new, NAMED_MAX)))
     }
+}
+
+/// Returns the commits behind the failure of a commit, even if a later one has failed since.
+fn origin_of_failure(status: &ClusterStatus, commit: &Revision) -> Option<String> {
+    let latest = status.failed_change().filter(|change| change.failed == *commit);
+    let stored = || status.reading()?.ledger()?.verdict(commit)?.change.as_deref();
+    latest.or_else(stored)?.origin()
 }
 
 /// Returns the events of ongoing states, each with whether the state holds (`None` if unknown) and its message.

@@ -50,7 +50,8 @@ fn of_verdict(verdict: &Verdict) -> Vec<VerdictEvent<'_>> {
 
     // The outcome to report is not known until the response has finished.
     if verdict.state == VerdictState::Failed && !verdict.is_responding() {
-        add("failed", Event::DeploymentFailed, verdict.sentence() + ".");
+        let text = verdict.sentence_without_commits() + ".";
+        add("failed", Event::DeploymentFailed, text);
         if let Some(to) = &verdict.rolled_back_to {
             let text = format!("Rolled back from {commit:.12} to {to:.12}.");
             add("back", Event::RolledBack, text);

@@ -2,13 +2,13 @@
 //!
 //! A commit is named for a znode only if both its tree and those of its parents were read, and differ there.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{DesiredTree, NAMED_BRIEF_MAX, Revision, ZnodePath, counted, printable};
+use treekeeper_model::{DesiredTree, NAMED_BRIEF_MAX, Revision, SharedBytes, ZnodePath, counted, printable};
 use treekeeper_sync::gate::{ChangeOrigin, UndoneChange, changed_znodes};
 
 /// The most commits whose znodes are stored, and the most znodes for each. Both keep the ledger small.
@@ -49,6 +49,9 @@ pub struct CommitChange {
     pub count: usize,
 }
 
+/// The values of each znode that are known to come from the last good commit and the commits that were read.
+struct TracedValues(BTreeMap<ZnodePath, Vec<Option<SharedBytes>>>);
+
 impl FailedChange {
     /// Returns a change of which only the range is known.
     pub fn unknown(since: &Revision, failed: &Revision) -> FailedChange {
@@ -79,6 +82,7 @@ impl FailedChange {
         let mut change = FailedChange::unknown(since, failed);
         let mut changes = Vec::new();
         let mut unexplained = difference.clone();
+        let mut traced = TracedValues::from_good_commit(&good_tree, &difference);
         for (commit, parents) in candidates {
             let parents: Option<Vec<_>> = parents.iter().map(&mut read).collect();
             let Some((parents, tree)) = parents.zip(read(commit)) else {
@@ -97,13 +101,19 @@ impl FailedChange {
 
             // A later commit may have undone this one.
             let lasting = &own & &difference;
+            traced.follow(&lasting, &parents, &tree);
             if (!lasting.is_empty() || (changes_rules && has_other_rules)) && changes.len() < CHANGES_MAX {
                 unexplained.retain(|path| !lasting.contains(path));
                 changes.push(CommitChange::new(Some(commit), &lasting));
             }
         }
 
-        if !unexplained.is_empty() {
+        // A commit that was read may have changed a znode without making its failed value.
+        let has_unread = !change.unread.is_empty();
+        if has_unread {
+            unexplained.extend(traced.missing_in(&failed_tree));
+        }
+        if !unexplained.is_empty() || (has_unread && has_other_rules) {
             changes.push(CommitChange::new(None, &unexplained));
         }
         change.changes = Some(changes);
@@ -189,7 +199,11 @@ impl FailedChange {
     fn name_of(&self, change: &CommitChange) -> String {
         match &change.commit {
             Some(commit) => self.subjects.name(commit.as_str()),
-            None => format!("unidentified commits in {}", self.range()),
+            None if self.unread.is_empty() => format!("unidentified commits in {}", self.range()),
+            None => format!(
+                "unidentified commits in {} (some could not be read)",
+                self.range()
+            ),
         }
     }
 
@@ -217,6 +231,39 @@ impl CommitChange {
         };
         printable(&text).into_owned()
     }
+}
+
+impl TracedValues {
+    fn from_good_commit(tree: &DesiredTree, paths: &BTreeSet<ZnodePath>) -> TracedValues {
+        let start = |path: &ZnodePath| (path.clone(), vec![value_of(tree, path)]);
+        TracedValues(paths.iter().map(start).collect())
+    }
+
+    /// Adds the values that a commit gives these znodes, where all of its parents have traced values.
+    fn follow(&mut self, paths: &BTreeSet<ZnodePath>, parents: &[Arc<DesiredTree>], tree: &DesiredTree) {
+        for path in paths {
+            if let Some(values) = self.0.get_mut(path)
+                && parents
+                    .iter()
+                    .all(|parent| values.contains(&value_of(parent, path)))
+            {
+                values.push(value_of(tree, path));
+            }
+        }
+    }
+
+    /// Returns the znodes whose values in a tree are not traced.
+    fn missing_in(self, tree: &DesiredTree) -> impl Iterator<Item = ZnodePath> {
+        let missing = self
+            .0
+            .into_iter()
+            .filter(|(path, values)| !values.contains(&value_of(tree, path)));
+        missing.map(|(path, _)| path)
+    }
+}
+
+fn value_of(commit: &DesiredTree, path: &ZnodePath) -> Option<SharedBytes> {
+    Some(commit.tree.content(commit.tree.find(path)?).data.clone())
 }
 
 fn have_same_rules(one: &DesiredTree, other: &DesiredTree) -> bool {

@@ -279,6 +279,16 @@ impl Verdict {
 
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
     pub fn sentence(&self) -> String {
+        let origin = self.change.as_ref().map(|change| change.clause());
+        self.sentence_with(&origin.unwrap_or_default())
+    }
+
+    /// Returns the summary without the commits behind a failure, for a text that lists them itself.
+    pub fn sentence_without_commits(&self) -> String {
+        self.sentence_with("")
+    }
+
+    fn sentence_with(&self, origin: &str) -> String {
         let commit = &self.commit;
         let reason = self.reason.as_deref().unwrap_or_default();
         // `left` lists the commit's top-level znodes that the rollback did not remove.
@@ -323,12 +333,7 @@ impl Verdict {
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
         };
 
-        let text = text
-            + &self
-                .change
-                .as_ref()
-                .map(|change| change.clause())
-                .unwrap_or_default();
+        let text = text + origin;
         let text = match &self.still_unhealthy {
             Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
             None if self.overdue && self.state == VerdictState::Watching => {

@@ -253,7 +253,7 @@ impl<S: Service> Watch<'_, S> {
                 .intervene(
                     connection,
                     intervention::Command::Stop {
-                        reason: Some(failed.sentence() + &why),
+                        reason: Some(failed.sentence_without_commits() + &why),
                     },
                     self.cancel,
                 )

@@ -209,7 +209,7 @@ impl ClusterStatus {
         if lines.len() > 1 {
             lines.insert(
                 0,
-                "these commits were deployed together, and any of them may be the cause:".to_owned(),
+                "any of these changes since the last commit that passed may be the cause:".to_owned(),
             );
         }
         lines

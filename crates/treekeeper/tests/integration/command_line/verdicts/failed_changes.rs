@@ -159,7 +159,7 @@ fn monorepo_commits_are_blamed_only_for_their_own_znodes() {
     };
     let before = rows();
     insta::assert_snapshot!(before, @r#"
-    failed    these commits were deployed together, and any of them may be the cause:
+    failed    any of these changes since the last commit that passed may be the cause:
     failed    <mounted short> "Edit": /conf/x
     failed    <value short> "Edit": /a
     failed    <deletion short> "Edit": /a/old
@@ -246,5 +246,63 @@ fn plan_and_unpin_warn_that_a_change_rolled_back_by_hand_returns() {
                 "{command}: {said}"
             );
         }
+    }
+}
+
+#[test]
+fn harmless_commit_is_not_blamed_alone_for_the_value_of_an_unreadable_one() {
+    let harmless_first = [
+        "workers = 1\n  note = 1",
+        "workers = 0\n  note = (",
+        "workers = 0\n  note = 1",
+    ];
+    let harmless_last = [
+        "workers = 0\n  note = (",
+        "workers = 0",
+        "workers = 0\n  note = 1",
+    ];
+    for edits in [harmless_first, harmless_last] {
+        let fixture = Fixture::new();
+        fixture.configure(&fixture.health("0s", "report"));
+        fixture.push(1);
+        fixture.run("sync --wait").expect(0);
+        for properties in edits {
+            fixture.commit_tree(&format!("/app\n  {properties}\n"));
+        }
+        fixture.run("sync --wait").expect(9);
+
+        let status = fixture.printed(&["status"]);
+        assert!(status.contains("(some could not be read): /app"), "{status}");
+    }
+}
+
+#[test]
+fn notification_lists_the_commits_once_after_a_long_cause() {
+    let fixture = Fixture::new();
+    let events = fixture.treekeeper.file("events", "");
+    let long_cause = format!("echo {}", "no workers ".repeat(18));
+    let health = fixture
+        .health("0s", "stop")
+        .replace("echo no workers", &long_cause);
+    fixture.configure(&format!(
+        "{health}[[notify]]\nevents = ['deployment-failed', 'stopped']\ncommand = ['sh', '-c', 'cat >> {}; echo >> {0}']\n",
+        events.display()
+    ));
+    fixture.push(1);
+    fixture.run("sync --wait").expect(0);
+    let culprit = fixture.push(0);
+    for name in ["billing", "checkout", "inventory"] {
+        let znodes: String = (0..3)
+            .map(|n| format!("/{name}-with-a-long-name-{n}\n"))
+            .collect();
+        fixture.push_files(&[BAD, ("other.zk", &znodes)]);
+    }
+
+    let _daemon = fixture.serve(&["--poll", "1s"]);
+    wait("both notifications", || {
+        text_of(&events).matches("\"event\"").count() == 2
+    });
+    for message in text_of(&events).lines().filter(|line| !line.is_empty()) {
+        assert_eq!(message.matches(&culprit[..12]).count(), 1, "{message}");
     }
 }

@@ -41,7 +41,7 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
     report.edits_unknown = edits_fault.map(|fault| fault.to_string());
     report.older_backups = older.into_iter().collect();
-    let steps = follow_ups::observe(session).await?;
+    let steps = follow_ups::observe(session, None).await?;
     let ledger = records::read(session).await?.ledger;
     report.failures_unknown = steps.log.fault().or(ledger.fault()).map(ToString::to_string);
     let verdicts = ledger
@@ -118,7 +118,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
     // The deployment's changes must be masked at the znodes that hold decrypted data.
     chosen.records.secret = zk::decrypted(session).await?;
     // Add the Solr reloads and `[[after_sync]]` commands that failed after the deployment.
-    let steps = follow_ups::observe(session).await?;
+    let steps = follow_ups::observe(session, None).await?;
     if let Ok(log) = steps.log.known() {
         chosen.deployment.note_failures(log);
     }

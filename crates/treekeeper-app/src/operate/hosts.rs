@@ -10,7 +10,7 @@ use treekeeper_sync::action::DrainBody;
 use treekeeper_sync::exchange::{
     RosterUpdate, forget_host, free_role_of, free_slots_of, leave_rollout, remember_host,
 };
-use treekeeper_sync::gate::{Expected, HostRules};
+use treekeeper_sync::gate::{Expected, HostConvergence, HostRules};
 use treekeeper_sync::operation::{Depth, Timestamp};
 
 use crate::config::{GateKey, HostsKeys};
@@ -78,10 +78,10 @@ pub(crate) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn hosts(session: &Session) -> Result<HostsReport, Problem> {
-    Ok(HostsReport::of(
-        &zk::read_cluster(session, Depth::Permitted).await?,
-    ))
+pub async fn hosts(session: &Session, rules: &HostRules) -> Result<HostsReport, Problem> {
+    let cluster = zk::read_cluster(session, Depth::Permitted).await?;
+    let convergence = HostConvergence::of(&cluster, rules, Timestamp::now());
+    Ok(HostsReport::of(&cluster, &convergence))
 }
 
 /// Adds to the report how many commits each host is behind, if the mirror has its version. The remote is not contacted.

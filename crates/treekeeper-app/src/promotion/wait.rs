@@ -71,7 +71,7 @@ impl Wait {
             // Without a health watch there is no verdict, so the wait ends when the hosts have converged.
             let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have required a reload for the commit.
-                if let Some(due) = follow_ups::read(connection.session()).await?.due(None) {
+                if let Some(due) = follow_ups::read(connection.session(), None).await?.due(None) {
                     return Err(Problem::error(due));
                 }
                 let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;

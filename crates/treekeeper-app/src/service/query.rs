@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger, sync_request};
+use treekeeper_core::controller::Service;
 use treekeeper_core::controller::{deploy, rollback};
 use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::history::{Commits, Deployment};
@@ -298,7 +299,7 @@ impl ClusterService {
             Query::Action(id) => Answer::Action(Box::new(audit::action(session, id).await?)),
             Query::Lock => Answer::Lock(Box::new(lock::show(session, &self.connection, self.lock).await?)),
             Query::Hosts => {
-                let mut report = hosts(session).await?;
+                let mut report = hosts(session, &Service::rules(self).hosts).await?;
                 let repository = self.repository.clone();
                 let counted = blocking(move || {
                     if let Ok(repository) = &repository {

@@ -4,6 +4,8 @@
 //! differ on purpose, the hosts in question have a field of their own.
 
 use jiff::Timestamp;
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::ClusterVersion;
@@ -37,6 +39,9 @@ pub struct HostConvergence {
     /// Whether the configuration lists the hosts, so that removing one from the roster ends no wait.
     #[serde(skip)]
     pub is_listed: bool,
+    /// The number of hosts that every screen reports: the online ones, and the offline ones that are not drained.
+    #[serde(skip)]
+    pub total: usize,
 }
 
 /// The hosts' progress as one word.
@@ -108,6 +113,11 @@ impl HostConvergence {
                     .collect();
             }
         }
+
+        // A listed host that has never started is not in the roster.
+        let enrolled = cluster.missing_hosts().map(|(name, _)| name);
+        let offline: BTreeSet<&String> = enrolled.chain(&found.missing).collect();
+        found.total = cluster.hosts.len() + offline.len();
 
         // The state may hold a pin, or an incomplete sync.
         found.unknown = cluster

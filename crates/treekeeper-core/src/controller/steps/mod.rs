@@ -97,7 +97,7 @@ impl<S: Service> Steps<'_, S> {
         let runtime = self.service.runtime();
         let began = runtime.now();
         loop {
-            let stored = follow_ups::read(self.session).await?;
+            let stored = follow_ups::read(self.session, None).await?;
             // If nothing is due, another process may have run our steps, and its result counts as ours.
             let Some(owed) = stored.due(None) else {
                 return Ok(results::end_by_others(&stored, receipt));
@@ -128,7 +128,7 @@ impl<S: Service> Steps<'_, S> {
         for _ in 0..ROUNDS_MAX {
             // An empty update still records the deployed commit in the ledger.
             let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
-            let stored = follow_ups::read(self.session).await?;
+            let stored = follow_ups::read(self.session, None).await?;
             let Some(due) = ledger.due_follow_ups(&stored) else {
                 return Ok(without_attempt(&ledger, &stored, receipt));
             };
@@ -165,7 +165,7 @@ impl<S: Service> Steps<'_, S> {
             let after = self.session.read_cluster(Depth::Versions).await?;
             let is_same = after.current() == cluster.current()
                 && after.state.is_applying() == cluster.state.is_applying();
-            if is_same && follow_ups::read(self.session).await?.records == stored.records {
+            if is_same && follow_ups::read(self.session, None).await?.records == stored.records {
                 return results::record(self, &stored, owed, cluster.current(), round).await;
             }
         }

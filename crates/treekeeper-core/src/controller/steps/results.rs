@@ -20,7 +20,7 @@ use crate::promotion::{Ledger, OnFailure, VerdictState};
 /// # Errors
 /// Fails on NoAuth or a lost session.
 pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> {
-    let stored = follow_ups::read(session).await?;
+    let stored = follow_ups::read(session, None).await?;
     if !stored.records.is_empty() {
         // The ledger notes that the commit was not loaded, so that no rollback chooses it.
         ledger::update(session, |_, _| {}).await?;

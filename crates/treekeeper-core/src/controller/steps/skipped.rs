@@ -17,7 +17,7 @@ impl<S: Service> Steps<'_, S> {
     /// # Errors
     /// Fails on NoAuth or a lost session.
     pub async fn retry_skipped(&self) -> Result<Option<Receipt>, Problem> {
-        let stored = follow_ups::read(self.session).await?;
+        let stored = follow_ups::read(self.session, None).await?;
         let Some(SkippedReplicas { failure, .. }) = stored.known_skipped() else {
             return Ok(None);
         };
@@ -34,7 +34,7 @@ impl<S: Service> Steps<'_, S> {
 
     /// Reloads the skipped replicas that are active again, and forgets those that were deleted.
     pub(super) async fn catch_up(&self, receipt: &mut Receipt) -> Result<(), Problem> {
-        let stored = follow_ups::read(self.session).await?;
+        let stored = follow_ups::read(self.session, None).await?;
         let Some(mut skipped) = stored.known_skipped().cloned() else {
             return Ok(());
         };

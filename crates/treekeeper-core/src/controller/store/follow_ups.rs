@@ -1,6 +1,6 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
-use treekeeper_model::cluster::{ClusterReading, OWN_PATH};
+use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
 use treekeeper_model::{Observed, RecordFault};
@@ -10,27 +10,12 @@ use super::records;
 use crate::controller::connection::ClusterClient;
 use crate::problem::Problem;
 
-/// Reads the follow-ups of a cluster, in one request if it has none.
+/// Reads the follow-ups of a cluster. If an ACL denies them, they are unreadable.
 ///
 /// # Errors
 /// Fails on a lost session.
-pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem> {
-    observed::<C>(read(session).await)
-}
-
-/// Like [`observe`], but uses the list of our znodes in a reading of the cluster, if it has one.
-///
-/// # Errors
-/// Fails on a lost session.
-pub async fn observe_after<C: ClusterClient>(
-    session: &C,
-    cluster: &ClusterReading,
-) -> Result<FollowUps, Problem> {
-    observed::<C>(read_after(session, cluster).await)
-}
-
-fn observed<C: ClusterClient>(read: Result<FollowUps, C::Error>) -> Result<FollowUps, Problem> {
-    match read {
+pub async fn observe<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Result<FollowUps, Problem> {
+    match read(session, names).await {
         Err(error) if C::is_denied(&error) => {
             let fault = RecordFault::denied(C::denied_path(&error).unwrap_or(OWN_PATH));
             Ok(FollowUps {
@@ -46,29 +31,17 @@ fn observed<C: ClusterClient>(read: Result<FollowUps, C::Error>) -> Result<Follo
 
 /// Like [`observe`], for a process that acts on the follow-ups and therefore needs access to them.
 ///
-/// # Errors
-/// Fails on NoAuth or a lost session.
-pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> {
-    read_named(session, &session.children(OWN_PATH).await?).await
-}
-
-/// Like [`read`], but uses the list of our znodes in a reading of the cluster, if it has one.
-///
-/// A record of owed steps is created with its commit, so the result includes those of the reading's commit.
+/// `names` are our znodes as a reading of the cluster has listed them; without them, they are listed now. A record of
+/// owed steps is created with its commit, so the result includes those of the reading's commit.
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn read_after<C: ClusterClient>(
-    session: &C,
-    cluster: &ClusterReading,
-) -> Result<FollowUps, C::Error> {
-    match &cluster.own_names {
-        Some(names) => read_named(session, names).await,
-        None => read(session).await,
-    }
-}
+pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Result<FollowUps, C::Error> {
+    let names = match names {
+        Some(names) => names.to_vec(),
+        None => session.children(OWN_PATH).await?,
+    };
 
-async fn read_named<C: ClusterClient>(session: &C, names: &[String]) -> Result<FollowUps, C::Error> {
     let mut stored = FollowUps::absent();
     let mut records = Vec::new();
     for name in names {

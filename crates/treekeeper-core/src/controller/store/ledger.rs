@@ -75,7 +75,7 @@ async fn current(
         .current_verdict()
         .is_some_and(|it| it.state == VerdictState::Watching)
     {
-        ledger.note_follow_ups(&follow_ups::read_after(session, &cluster).await?);
+        ledger.note_follow_ups(&follow_ups::read(session, cluster.own_names.as_deref()).await?);
     }
     Ok((ledger, cluster))
 }

@@ -44,7 +44,7 @@ pub async fn observe_with<C: ClusterClient>(
     )
     .await;
     let mut cluster = cluster?;
-    let follow_ups = follow_ups::observe_after(session, &cluster).await?;
+    let follow_ups = follow_ups::observe(session, cluster.own_names.as_deref()).await?;
     // A sync in progress may have taken the lock after the queue was listed, and would then seem interrupted.
     if cluster.state.is_applying() || cluster.version() == Ok(ClusterVersion::Paused) {
         contenders = session.contenders(rules.lock).await;

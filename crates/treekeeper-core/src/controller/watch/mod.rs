@@ -74,7 +74,7 @@ impl<'a, S: Service> Watch<'a, S> {
         // `unless` ends a call on cancellation. With an empty change, `record` only brings the ledger up to
         // date.
         let stored = self
-            .unless(async { Ok(follow_ups::read(session).await?) })
+            .unless(async { Ok(follow_ups::read(session, None).await?) })
             .await?;
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         // The response to a failure, which is a rollback or a stop, comes before any owed step.

@@ -74,7 +74,7 @@ impl<S: Service> Watch<'_, S> {
 
         // The attempt is counted first, so that the limit also holds across crashes.
         self.record(session, |ledger, _| ledger.begin_response()).await?;
-        let steps = follow_ups::observe(session).await?;
+        let steps = follow_ups::observe(session, None).await?;
         let mut receipt = self.roll_back(session, failed, target).await;
         // The return from files that never loaded changes nothing for an index or a client.
         for reload in steps

@@ -8,6 +8,7 @@ use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry, named_canaries};
 use treekeeper_model::{counted, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
+use treekeeper_sync::gate::HostConvergence;
 
 use crate::status::hosts::HostState;
 
@@ -26,6 +27,9 @@ pub struct HostsReport {
     /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hosts_unknown: Option<String>,
+    /// See [`HostConvergence::total`].
+    #[serde(skip)]
+    pub total: usize,
 }
 
 /// A host that is online, or that is in the roster.
@@ -72,7 +76,7 @@ pub struct RolloutReport {
 
 impl HostsReport {
     /// Returns the report of a cluster that was read together with its roster.
-    pub fn of(cluster: &ClusterReading) -> HostsReport {
+    pub fn of(cluster: &ClusterReading, convergence: &HostConvergence) -> HostsReport {
         let entry = |name: &str| cluster.host_records.as_ref()?.entry(name);
         let there = cluster
             .hosts
@@ -86,6 +90,7 @@ impl HostsReport {
             skipped_canaries: skipped_canaries(cluster),
             hosts,
             hosts_unknown: cluster.host_fault_summary(),
+            total: convergence.total,
         }
     }
 
@@ -134,18 +139,11 @@ impl HostsReport {
         text
     }
 
-    /// Returns the number of hosts that should converge: all except those that are offline and drained.
-    pub fn total(&self) -> usize {
-        let is_expected = |host: &&HostRow| host.state != HostState::Missing || host.drained.is_none();
-        self.hosts.iter().filter(is_expected).count()
-    }
-
     /// Summarizes the state of the hosts in one sentence.
     pub fn sentence(&self) -> String {
         let count = |state| self.hosts.iter().filter(|host| host.state == state).count();
         let there = self.hosts.len() - count(HostState::Missing);
-        let total = self.total();
-        let missing = total - there;
+        let missing = self.total - there;
         let mut sentence = match (there, &self.version) {
             (0, _) => "No host is online".to_owned(),
             (_, None) => format!("{} with no cluster version to deploy", counted(there, "host")),
@@ -156,7 +154,7 @@ impl HostsReport {
             _ => format!(
                 "{} of {} converged",
                 count(HostState::Converged),
-                counted(total, "host")
+                counted(self.total, "host")
             ),
         };
         if missing > 0 {

@@ -120,7 +120,8 @@ impl ReadingWithDrift {
         let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
         let missing = self.missing.iter();
         let missing = missing.map(|host| format!("host      {}  {}", host.name, host.absence));
-        let all = hosts.len() + self.missing.len();
+        let all = self.convergence().total;
+        let offline = all.saturating_sub(hosts.len());
         if all <= ROWS_MAX {
             return hosts
                 .iter()
@@ -141,7 +142,7 @@ impl ReadingWithDrift {
             "hosts     {all} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
             failed.len(),
             behind.len() - unread,
-            self.missing.len(),
+            offline,
             unknown.unwrap_or_default()
         );
 

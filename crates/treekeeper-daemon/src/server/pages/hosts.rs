@@ -218,7 +218,7 @@ fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
         is_all: filter.state.is_empty(),
         is_empty: all == 0 && report.hosts_unknown.is_none(),
         all,
-        total: report.total(),
+        total: report.total,
         converged,
         rows: shown.map(|host| Row::new(host)).collect(),
         more: (left_out > 0).then(|| (left_out, filter.address(&filter.state, &next.to_string()))),

@@ -282,6 +282,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
+    let total = report.convergence().map_or(0, |hosts| hosts.total);
     let Briefing { headline, cause } = report.briefing();
     let facts = facts(snapshot, cause);
     let (mut reasons, conflict_lines) = blockers(report);
@@ -314,9 +315,9 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
             .map(|it| it.text(Timestamp::now()))
             .unwrap_or_default(),
         hosts: hosts.take(HOSTS_MAX).collect(),
-        total: report.hosts().len() + report.missing().len(),
+        total,
         converged: converged(report),
-        missing: report.missing().len(),
+        missing: total.saturating_sub(report.hosts().len()),
     }
 }
 

@@ -53,7 +53,14 @@ fn cluster(version: &str, hosts: Vec<Host>) -> ClusterReading {
 }
 
 fn said(cluster: &ClusterReading) -> String {
-    HostsReport::of(cluster).text(NOW.parse().unwrap())
+    report(cluster).text(NOW.parse().unwrap())
+}
+
+fn report(cluster: &ClusterReading) -> HostsReport {
+    HostsReport::of(
+        cluster,
+        &ReadingWithRecords::without_records(cluster.clone()).convergence,
+    )
 }
 
 #[test]
@@ -68,7 +75,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     web-1  web   old      deploying
     web-2  web   old      waiting, drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
-    let mut counted = HostsReport::of(&cluster(
+    let mut counted = report(&cluster(
         new,
         vec![host("a", "old", "done"), host("b", "old", "waiting")],
     ));

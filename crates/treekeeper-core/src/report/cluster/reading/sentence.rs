@@ -4,8 +4,6 @@ use treekeeper_model::cluster::{ClusterReading, Phase};
 use treekeeper_model::{ClusterVersion, printable};
 use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
 
-use crate::status::hosts::missing;
-
 /// Summarizes the state of a cluster in one sentence.
 pub(super) fn sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> String {
     let condition = condition(cluster, convergence);
@@ -57,8 +55,8 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> String 
     }
 
     let converged = convergence.converged;
-    let hosts = converged + convergence.late().count();
-    let missing = match missing(cluster).len() {
+    let hosts = convergence.total;
+    let missing = match hosts.saturating_sub(cluster.hosts.len()) {
         0 => String::new(),
         missing => format!(", {missing} missing"),
     };
@@ -71,10 +69,10 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> String 
         let unmet = unmet.map(|rule| format!("; {rule}")).unwrap_or_default();
         return format!("Converging: {converged} of {hosts} hosts at {version}{missing}{unmet}.");
     }
-    match hosts {
+    match converged {
         0 if missing.is_empty() || !cluster.hosts.is_empty() => format!("At version {version}."),
         0 => format!("At version {version} (no hosts online{missing})."),
-        _ => format!("Converged: {hosts} of {hosts} hosts at {version}{missing}."),
+        _ => format!("Converged: {converged} of {hosts} hosts at {version}{missing}."),
     }
 }
 

@@ -30,7 +30,7 @@ pub fn replies(bytes: &[u8]) {
     let count = calls.len();
     calls.rotate_left(usize::from(*first) % count);
     for (token, call) in calls.into_iter().enumerate() {
-        session.submit(call, token, Duration::ZERO);
+        session.submit(call, token);
     }
     assert!(session.receive(input, Duration::ZERO) <= input.len());
     session.end(End::Closed);

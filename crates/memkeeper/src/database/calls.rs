@@ -13,14 +13,17 @@ use super::{
 type Outcome = Result<Response, ErrorCode>;
 
 impl Database {
-    /// Answers a request, and restarts the session's timeout.
+    /// Answers a request, and restarts the session's timeout. In a dialect of ClickHouse Keeper, a read does not.
     ///
     /// A connection that is not known, or whose session is over, gets [`ErrorCode::SessionExpired`].
     pub fn call(&mut self, connection: ConnectionId, request: Request, now: Millis) -> Reply {
         let session = self.session_of(connection);
-        let Some(session) = session.filter(|session| self.sessions.record_write(*session, now)) else {
+        let Some(session) = session.filter(|session| self.sessions.get(*session).is_some()) else {
             return self.reply(Err(ErrorCode::SessionExpired));
         };
+        if self.options.dialect.renews_session(&request) {
+            self.sessions.record_write(session, now);
+        }
         if let Request::Auth { scheme, credential } = &request {
             // The real server answers this before anything that knows transactions.
             let result = self.authenticate(connection, scheme, credential);

@@ -266,17 +266,16 @@ impl Driver {
     }
 
     fn handle_command(&mut self, command: Option<Command>) {
-        let now = self.origin.elapsed();
         match command {
-            Some(Command::Call(call, replier)) => self.session.submit(call, replier, now),
+            Some(Command::Call(call, replier)) => self.session.submit(call, replier),
             Some(Command::Listen(id, listener)) => drop(self.listeners.insert(id, listener)),
             Some(Command::Unwatch(id)) => {
                 self.listeners.remove(&id);
-                self.session.unwatch(id, now);
+                self.session.unwatch(id);
             }
             None => {
                 self.commands = None;
-                self.session.close(now);
+                self.session.close();
             }
         }
     }

@@ -26,7 +26,7 @@ impl<T> Session<T> {
         let (token, is_last) = match step {
             Ok(SaslStep::Respond(token)) => (token, false),
             Ok(SaslStep::Finish(token)) => (token, true),
-            Ok(SaslStep::Done) => return self.authenticate(now),
+            Ok(SaslStep::Done) => return self.authenticate(),
             // Each handshake keeps the session alive, and with it locks that it cannot use, so the attempts are limited.
             Err(SaslError::Unavailable(_))
                 if now < *self.unavailable_since.get_or_insert(now) + self.timeout =>
@@ -39,9 +39,9 @@ impl<T> Session<T> {
         self.phase = Phase::Responded(responses + 1, is_last);
     }
 
-    pub(super) fn log_in(&mut self, now: Duration) {
+    pub(super) fn log_in(&mut self) {
         if !self.has_sasl {
-            self.authenticate(now);
+            self.authenticate();
         } else if self.features.may_send(Operation::Sasl) {
             self.challenge(0, &[]);
         } else {
@@ -50,16 +50,16 @@ impl<T> Session<T> {
     }
 
     /// Takes the reply to a SASL response or to the digest credentials.
-    pub(super) fn login_reply(&mut self, header: ReplyHeader, body: &[u8], now: Duration) {
+    pub(super) fn login_reply(&mut self, header: ReplyHeader, body: &[u8]) {
         let error = ErrorCode::from_code(header.error);
         let is_rejected = matches!(error, Some(ErrorCode::AuthFailed | ErrorCode::AuthRequired));
         match (&self.phase, header.xid) {
             (Phase::Responded(..), _) if is_rejected && self.may_renew() => self.renew(),
             _ if is_rejected => self.end(End::AuthFailed),
-            (Phase::Authenticating, XID_AUTH) if header.error == 0 => self.restore(now),
+            (Phase::Authenticating, XID_AUTH) if header.error == 0 => self.restore(),
             (&Phase::Responded(responses, is_last), XID_SASL) if header.error == 0 => {
                 match client::decode_sasl_token(body) {
-                    Ok(_) if is_last => self.authenticate(now),
+                    Ok(_) if is_last => self.authenticate(),
                     Ok(Some(token)) if responses < RESPONSES_MAX => self.challenge(responses, token),
                     Ok(None) if self.may_renew() => self.renew(),
                     // A server without SASL, or with `allowSaslFailedClients`, reports no error and would go on
@@ -93,9 +93,9 @@ impl<T> Session<T> {
         self.outputs.push_back(Output::Challenge(token.to_vec()));
     }
 
-    fn authenticate(&mut self, now: Duration) {
+    fn authenticate(&mut self) {
         let Some(digest) = &self.digest else {
-            return self.restore(now);
+            return self.restore();
         };
         let request = Request::Auth {
             scheme: "digest".to_owned(),
@@ -106,7 +106,7 @@ impl<T> Session<T> {
     }
 
     /// Restores the watches. This follows authentication, since a server reports events only for readable znodes.
-    fn restore(&mut self, now: Duration) {
+    fn restore(&mut self) {
         for watches in self.watches.to_restore() {
             let relative_zxid = self.last_zxid;
             let request = Request::SetWatches {
@@ -126,7 +126,7 @@ impl<T> Session<T> {
             State::Connected
         };
         self.outputs.push_back(Output::State(state));
-        self.flush(now);
+        self.flush();
     }
 
     /// Ends a session that the server would keep, and tells the server, so that its ephemeral znodes go at once.

@@ -79,7 +79,8 @@ pub struct Session<T> {
     last_received: Option<Duration>,
     /// Since when the SASL mechanism has been unable to log in.
     unavailable_since: Option<Duration>,
-    last_sent: Duration,
+    /// The time of the last ping, or else of the greeting.
+    last_ping: Duration,
 
     /// Requests that wait for a connection; `None` is the session's own.
     queued: VecDeque<(Call, Option<T>)>,
@@ -134,7 +135,7 @@ impl<T> Session<T> {
             last_xid: 0,
             last_received: None,
             unavailable_since: None,
-            last_sent: Duration::ZERO,
+            last_ping: Duration::ZERO,
             // Requests wait in `queued` for a connection, and in `pending` for their reply.
             queued: VecDeque::new(),
             pending: VecDeque::new(),
@@ -202,15 +203,15 @@ impl<T> Session<T> {
         });
         self.features.greeted(greeting);
         self.last_received = Some(now);
-        self.last_sent = now;
+        self.last_ping = now;
         self.is_read_only = is_read_only;
-        self.log_in(now);
+        self.log_in();
     }
 
     /// Sends a request, or keeps it until there is a connection.
-    pub fn submit(&mut self, call: Call, token: T, now: Duration) {
+    pub fn submit(&mut self, call: Call, token: T) {
         self.queued.push_back((call, Some(token)));
-        self.flush(now);
+        self.flush();
     }
 
     /// Forgets the requests that are not sent yet and whose callers have given up, so that they are never applied.
@@ -220,7 +221,7 @@ impl<T> Session<T> {
     }
 
     /// Removes a watch; it gets no more events.
-    pub fn unwatch(&mut self, id: WatchId, now: Duration) {
+    pub fn unwatch(&mut self, id: WatchId) {
         let sets_it = |call: &Call| call.watch.as_ref().is_some_and(|(watched, ..)| *watched == id);
         let unsent = self.queued.iter().position(|(call, _)| sets_it(call));
         if let Some((_, Some(token))) = unsent.and_then(|place| self.queued.remove(place)) {
@@ -235,15 +236,15 @@ impl<T> Session<T> {
             let kind = WatchKind::Any;
             self.queued
                 .push_back((Call::new(&Request::RemoveWatches { path, kind }), None));
-            self.flush(now);
+            self.flush();
         }
     }
 
     /// Ends the session after the requests that were submitted, so that its ephemeral znodes go at once.
-    pub fn close(&mut self, now: Duration) {
+    pub fn close(&mut self) {
         if !std::mem::replace(&mut self.is_closing, true) {
             self.queued.push_back((Call::new(&Request::CloseSession), None));
-            self.flush(now);
+            self.flush();
         }
     }
 
@@ -277,13 +278,16 @@ impl<T> Session<T> {
         match self.phase {
             Phase::Ended(_) => None,
             Phase::Disconnected => Some(received + self.timeout * 4 / 3),
-            Phase::Ready => Some((received + self.timeout * 2 / 3).min(self.last_sent + self.timeout / 3)),
+            Phase::Ready => Some((received + self.timeout * 2 / 3).min(self.last_ping + self.timeout / 3)),
             _ => Some(received + self.timeout * 2 / 3),
         }
     }
 
-    /// Pings after a third of the timeout, gives up a silent connection after two thirds, which leaves time to try
+    /// Pings every third of the timeout, gives up a silent connection after two thirds, which leaves time to try
     /// another server, and gives up the session after four thirds, when the servers have expired it.
+    ///
+    /// A busy session pings too: a follower of ClickHouse Keeper answers reads itself, so its leader would expire a
+    /// session that only reads (ClickHouse issue 111102).
     pub fn tick(&mut self, now: Duration) {
         let Some(silence) = self.last_received.map(|received| now.saturating_sub(received)) else {
             return;
@@ -292,9 +296,9 @@ impl<T> Session<T> {
             self.end(End::Expired);
         } else if silence >= self.timeout * 2 / 3 {
             self.disconnected();
-        } else if self.phase == Phase::Ready && now >= self.last_sent + self.timeout / 3 {
+        } else if self.phase == Phase::Ready && now >= self.last_ping + self.timeout / 3 {
             client::encode_request(&mut self.outgoing, XID_PING, &Request::Ping);
-            self.last_sent = now;
+            self.last_ping = now;
         }
     }
 
@@ -320,11 +324,11 @@ impl<T> Session<T> {
         while let Some(pending) = self.pending.pop_front() {
             self.complete(pending, Err(Error::Ended(end.clone())));
         }
-        self.flush(self.last_sent);
+        self.flush();
     }
 
     /// Sends or fails the queued requests, if the phase allows either.
-    fn flush(&mut self, now: Duration) {
+    fn flush(&mut self) {
         while matches!(self.phase, Phase::Ready | Phase::Ended(_))
             && let Some((call, token)) = self.queued.pop_front()
         {
@@ -332,7 +336,7 @@ impl<T> Session<T> {
                 Some(error) => self
                     .outputs
                     .extend(token.map(|token| Output::Reply(token, Err(error)))),
-                None => self.send(call, token, now),
+                None => self.send(call, token),
             }
         }
     }
@@ -355,7 +359,7 @@ impl<T> Session<T> {
     }
 
     /// Numbers a request, registers its watch, and appends it to the outgoing bytes.
-    fn send(&mut self, mut call: Call, token: Option<T>, now: Duration) {
+    fn send(&mut self, mut call: Call, token: Option<T>) {
         // Negative numbers are those of events, pings and authentication.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
         let xid = self.last_xid;
@@ -382,7 +386,6 @@ impl<T> Session<T> {
         } else {
             self.outgoing.extend_from_slice(&call.frame);
         }
-        self.last_sent = now;
         self.pending.push_back(Pending {
             xid,
             operation,

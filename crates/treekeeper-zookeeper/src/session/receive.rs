@@ -22,7 +22,7 @@ impl<T> Session<T> {
             match next_frame(rest, REPLY_BYTES_MAX) {
                 Ok(Frame::Whole { message, used }) => {
                     rest = &rest[used..];
-                    self.frame(message, now);
+                    self.frame(message);
                 }
                 Ok(Frame::Needs(_)) => break,
                 Err(_) => self.refuse_length(),
@@ -38,12 +38,12 @@ impl<T> Session<T> {
     }
 
     /// Handles one message from the server; a malformed header or event ends the connection.
-    fn frame(&mut self, message: &[u8], now: Duration) {
+    fn frame(&mut self, message: &[u8]) {
         let Ok((header, body)) = client::decode_reply_header(message) else {
             return self.disconnected();
         };
         if self.phase != Phase::Ready {
-            return self.login_reply(header, body, now);
+            return self.login_reply(header, body);
         }
 
         // These errors concern the session or the connection, whichever request they answer.

@@ -11,7 +11,7 @@ use treekeeper_wire::client::MultiFrame;
 use treekeeper_zookeeper::session::{Answer, Call, Output, ReadResult, WatchId};
 use treekeeper_zookeeper::{Error, Options, WatchEvent};
 
-use super::world::{NOW, World};
+use super::world::World;
 
 const SEEDS: u64 = 60;
 const STEPS: usize = 90;
@@ -70,7 +70,7 @@ impl Caller {
             }
         };
         self.asked.push(asked);
-        world.session.submit(call, token, NOW);
+        world.session.submit(call, token);
     }
 
     fn listen(&mut self, world: &mut World) {

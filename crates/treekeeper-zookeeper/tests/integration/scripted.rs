@@ -90,7 +90,7 @@ fn silent_sasl_failure_after_a_reconnect_ends_the_session() {
     );
 
     session.disconnected();
-    session.submit(read(), 1, NOW);
+    session.submit(read(), 1);
     session.greeted(&GREETING, false, NOW);
     log_in(&mut session, SaslStep::Respond(vec![1]), NULL);
     let expected = [
@@ -134,6 +134,18 @@ fn session_is_closed_when_login_fails_for_the_whole_timeout() {
 }
 
 #[test]
+fn busy_session_pings_every_third_of_its_timeout() {
+    let mut session = connected();
+    let mut pings = Vec::new();
+    for second in 1..6 {
+        session.submit(read(), 1);
+        session.tick(NOW + Duration::from_secs(second));
+        pings.extend(sent(&mut session).contains(&Operation::Ping).then_some(second));
+    }
+    assert_eq!(pings, [3]);
+}
+
+#[test]
 fn unresponsive_server_triggers_ping_then_reconnect_then_expiry() {
     let mut session = connected();
     let mut next = || {
@@ -155,8 +167,8 @@ fn newer_operations_are_not_sent_after_an_unimplemented_error() {
     let mut session = connected();
     let watch = |id| Call::add_watch(WatchId(id), "/a".to_owned(), AddWatchMode::Persistent);
     let unimplemented = || Err(Error::Server(ErrorCode::Unimplemented));
-    session.submit(read(), 1, NOW);
-    session.submit(watch(2), 2, NOW);
+    session.submit(read(), 1);
+    session.submit(watch(2), 2);
     // The refusal overtakes the reply to the read.
     answer(&mut session, 2, ErrorCode::Unimplemented.code(), b"");
     let said = outputs(&mut session);
@@ -166,8 +178,8 @@ fn newer_operations_are_not_sent_after_an_unimplemented_error() {
     );
     assert!(said.contains(&Output::Reply(2, unimplemented())), "{said:?}");
     session.greeted(&GREETING, false, NOW);
-    session.submit(watch(3), 3, NOW);
-    session.submit(Call::new(&Request::WhoAmI), 4, NOW);
+    session.submit(watch(3), 3);
+    session.submit(Call::new(&Request::WhoAmI), 4);
     assert_eq!(sent(&mut session), []);
     assert_eq!(
         outputs(&mut session)[1..],
@@ -179,7 +191,7 @@ fn newer_operations_are_not_sent_after_an_unimplemented_error() {
 fn error_codes_map_to_typed_errors_and_unknown_codes_are_indefinite() {
     for code in (-130..0).chain([1, i32::MIN]) {
         let mut session = connected();
-        session.submit(read(), 1, NOW);
+        session.submit(read(), 1);
         answer(&mut session, 1, code, b"");
         let Some(Output::Reply(1, Err(error))) = outputs(&mut session).pop() else {
             panic!("{code} is no error");
@@ -201,7 +213,7 @@ fn error_codes_map_to_typed_errors_and_unknown_codes_are_indefinite() {
 #[test]
 fn oversized_reply_is_rejected_by_its_length_prefix() {
     let mut session = connected();
-    session.submit(read(), 1, NOW);
+    session.submit(read(), 1);
     session.receive(&i32::MAX.to_be_bytes(), NOW);
     assert_eq!(
         outputs(&mut session).pop(),
@@ -214,8 +226,8 @@ fn oversized_reply_is_rejected_by_its_length_prefix() {
 fn abandoned_request_is_never_sent() {
     let mut session = connected();
     session.disconnected();
-    session.submit(read(), 1, NOW);
-    session.submit(Call::new(&Request::WhoAmI), 2, NOW);
+    session.submit(read(), 1);
+    session.submit(Call::new(&Request::WhoAmI), 2);
     session.abandon(|token| *token == 1);
     session.greeted(&GREETING, false, NOW);
     assert_eq!(sent(&mut session), [Operation::WhoAmI]);
@@ -229,7 +241,6 @@ fn many_watches_are_restored_in_size_limited_requests() {
         session.submit(
             Call::add_watch(WatchId(number), path, AddWatchMode::Persistent),
             0,
-            NOW,
         );
         answer(&mut session, i32::try_from(number).unwrap() + 1, 0, &[0; 4]);
     }

@@ -331,3 +331,32 @@ fn keeper_reconnect_opens_a_new_session_and_keeps_old_ephemerals() {
         5: c2 m2 p2 at 0/0 versions 0/0/0 0 bytes 0 children owner 1
     ");
 }
+
+#[test]
+fn keeper_expires_a_session_that_only_reads() {
+    let survivors = |dialect| {
+        let options = DatabaseOptions {
+            dialect,
+            ..DatabaseOptions::default()
+        };
+        let script = "
+            at 0
+            ada connect 4000
+            ada create -e /reads
+            bob connect 4000
+            bob create -e /pings
+            at 3000
+            ada ls /reads
+            bob ping
+            at 5000
+            tick
+            bob ls /
+        ";
+        let played = play_on(options, script);
+        let listing = played.trim_end().lines().last().unwrap();
+        ["pings", "reads"].map(|name| listing.contains(name))
+    };
+    assert_eq!(survivors(Dialect::ZooKeeper), [true, true]);
+    assert_eq!(survivors(Dialect::Keeper), [true, false]);
+    assert_eq!(survivors(Dialect::OldKeeper), [true, false]);
+}

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_sync::exchange::{Pipeline, ServerCheck, ZkReply};
+use treekeeper_sync::exchange::{Client as _, Pipeline, ServerCheck, ZkReply};
 use treekeeper_sync::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
 use treekeeper_sync::plan::Plan;
 
@@ -26,26 +26,20 @@ pub async fn commit(
     halt: &CancellationToken,
 ) -> (CommitAnswer, Vec<Restricted>) {
     let plan = commitment.plan();
-    let acls = match dropped_scheme(session, plan) {
-        Some(scheme) => Err(format!(
-            "ClickHouse Keeper would silently drop the `{scheme}` entries of an ACL"
-        )),
-        None => session
-            .acls_for(commitment)
-            .await
-            .map_err(|error| error.to_string()),
+    let rejected = |why: String| CommitAnswer::Rejected {
+        transaction: 0,
+        operation: None,
+        cause: OpFault::Other(why),
     };
-
-    let acls = match acls {
+    if let Some(scheme) = dropped_scheme(session, plan) {
+        let why = format!("ClickHouse Keeper would silently drop the `{scheme}` entries of an ACL");
+        return (rejected(why), Vec::new());
+    }
+    let acls = match session.acls_for(commitment).await {
         Ok(acls) => acls,
-        Err(error) => {
-            let rejected = CommitAnswer::Rejected {
-                transaction: 0,
-                operation: None,
-                cause: OpFault::Other(error),
-            };
-            return (rejected, Vec::new());
-        }
+        Err(error) if Session::is_refused(&error) => return (rejected(error.to_string()), Vec::new()),
+        // The session is in doubt, and the operation settles that as for a lost reply.
+        Err(error) => return (CommitAnswer::Unknown(error.to_string()), Vec::new()),
     };
 
     let mut pipeline = Pipeline::new(Arc::clone(commitment));

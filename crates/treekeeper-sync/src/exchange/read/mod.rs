@@ -114,7 +114,7 @@ pub struct TreeReader {
     guesses: Guesses,
     /// `None` before the first request.
     lookahead: Option<Lookahead>,
-    /// Znodes whose data was denied after their stats had led to their children.
+    /// Znodes whose listing was denied, or whose data was denied after their stats had led to their children.
     denied_parents: Vec<NodeId>,
     /// The expected bytes of the replies that have not come.
     in_flight_bytes: usize,
@@ -261,6 +261,8 @@ impl TreeReader {
 
         // Older servers show the stat of a denied znode. It has no children in the tree, however it was read.
         for parent in self.denied_parents {
+            // If the ACL changed between two reads, the data alone would pass for a znode without children.
+            *self.tree.content_mut(parent) = LiveNode::unread();
             for child in self.tree.children(parent).collect::<Vec<_>>() {
                 self.tree.detach(child);
             }
@@ -564,7 +566,9 @@ impl TreeReader {
         match found {
             // `take` has failed on every refusal except a tolerated denial. The znode stays in the tree,
             // marked as unread, so it cannot pass for an empty or missing one.
-            Found::Refused(_) if pending.has_queued_children => self.denied_parents.push(node),
+            Found::Refused(_) if pending.has_queued_children || what == ReadKind::Children => {
+                self.denied_parents.push(node)
+            }
             Found::Refused(_) => {}
             Found::Absent => {
                 if node != self.tree.root() {

@@ -245,6 +245,29 @@ fn denied_znode_has_no_children_although_its_stat_is_visible() {
     assert_eq!(tree, "/a /a/denied");
 }
 
+#[test]
+fn znode_whose_listing_is_denied_is_unread() {
+    let server = Server::of(&TREE);
+    let top = ZnodePath::parse("/a").unwrap();
+    let scope = Scope::new(vec![top.clone()], Vec::new());
+    let tree = Tree::new(LiveNode::unread());
+    let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default()).past_denials();
+    while let Some(batch) = reader.next(0, &Expected::default()) {
+        let answer = |read| match read {
+            (ReadKind::Children, "/a/x") => Answer::Found(Found::Refused(OpFault::NoAuth)),
+            read => Answer::Found(server.answer(read)),
+        };
+        let found = batch.reads().map(answer).collect();
+        reader.take(batch, found).unwrap();
+    }
+
+    let tree = reader.finish();
+    assert_eq!(
+        Vec::from_iter(tree.unread_from(tree.find(&top).unwrap()).map(|id| tree.path(id))),
+        [top.join("x")]
+    );
+}
+
 /// Reads 200 large znodes behind 2,000 tiny ones; returns the bytes in flight at each step, and the multi-reads.
 fn read_large(
     expects: bool,

@@ -1,6 +1,9 @@
 //! Broken connections and lost sessions: what was applied is reported correctly.
 
+use std::collections::BTreeMap;
+
 use super::*;
+use crate::support::proxy::{Counted, Proxy, Script};
 
 /// Sessions short enough to wait for.
 const SHORT: &str = "[limits]\nsession_timeout = \"3s\"\nrequest_timeout = \"10s\"\n";
@@ -149,5 +152,40 @@ fn an_import_survives_broken_connections() {
         );
         assert_eq!(fixture.stat("/app/changed").version, 1);
         fixture.expect_clean(&before);
+    }
+}
+
+#[test]
+fn session_lost_during_the_last_reads_is_not_called_a_refusal() {
+    let through = |fixture: &Fixture, fates| {
+        let script = Script {
+            counted: Counted::Frames,
+            fates,
+            ..Script::default()
+        };
+        let proxy = Proxy::start_with(fixture.connect(), script);
+        let running = fixture
+            .direct()
+            .start(&["sync", "--zookeeper", &proxy.connect(fixture.connect())]);
+        (proxy, running)
+    };
+    let (undisturbed, _) = fixture();
+    let (proxy, running) = through(&undisturbed, BTreeMap::new());
+    running.finish().expect(0);
+    // The last two frames are the transaction and the end of the session.
+    let transaction = proxy.counted() - 2;
+
+    for frame in transaction - 3..transaction {
+        let (fixture, [before, _]) = fixture_with(Some(SHORT));
+        let (proxy, running) = through(&fixture, BTreeMap::from([(frame, Fate::BeforeAndDark)]));
+        proxy.wait_dark();
+        fixture.wait_unlocked();
+        proxy.light();
+        let said = running.finish().expect(1).stderr;
+        assert!(
+            said.contains("session") && !said.contains("refused"),
+            "{frame}: {said}"
+        );
+        expect_before(&fixture, &before);
     }
 }

@@ -34,6 +34,9 @@ pub struct Source<'a> {
 impl Source<'_> {
     /// Fetches, and returns the commit and the repository's root commit.
     pub fn fetch(&mut self, known: &KnownCommits) -> Answer {
+        if let Some(chosen) = &known.chosen {
+            self.revision = Some(chosen.to_string());
+        }
         let tip = self.repository.tip();
         let target = revision(self.revision.as_ref().unwrap_or(&tip.revision));
         // As in the program: a tip whose root is known to the cluster is not fetched until its history is

@@ -8,7 +8,7 @@ use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Override, Overrides};
 use treekeeper_sync::gate::Automatic;
-use treekeeper_sync::operation::{Mode, Operation, SyncOptions};
+use treekeeper_sync::operation::{CommitChoice, Mode, Operation, SyncOptions};
 use treekeeper_sync::plan::DriftFingerprint;
 use treekeeper_sync::plan::saved::SavedPlan;
 use treekeeper_sync::snapshot::Snapshot;
@@ -54,7 +54,7 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
 }
 
 /// Returns the job that plans the deployed commit again, or only the subtree `within`. The changes of that plan are the
-/// drift.
+/// drift. If a sync overtakes the job, it compares the new commit, which its receipt names.
 pub fn drift(
     syncer: &Syncer,
     repository: &Repository,
@@ -62,6 +62,20 @@ pub fn drift(
     within: Option<ZnodePath>,
 ) -> Job {
     again(syncer, repository, deployed, Mode::Plan, |options| {
+        options.within = within;
+        options.is_comparison = true;
+        options.wanted = CommitChoice::Deployed;
+    })
+}
+
+/// Returns the job that compares the live tree, or the subtree `within`, with a commit that is not deployed.
+pub fn comparison(
+    syncer: &Syncer,
+    repository: &Repository,
+    commit: &Compared,
+    within: Option<ZnodePath>,
+) -> Job {
+    again(syncer, repository, commit, Mode::Plan, |options| {
         options.within = within;
         options.is_comparison = true;
     })

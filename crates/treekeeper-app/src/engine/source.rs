@@ -168,6 +168,10 @@ impl RepositorySource {
 
     /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
     pub(super) fn fetch_target(&mut self, known: &KnownCommits) -> Result<Fetched, Failure> {
+        if let Some(chosen) = &known.chosen {
+            self.revision = Some(chosen.to_string());
+        }
+
         let recorded = known.branch.as_deref();
         // A cluster without a record must not reset the branch that its fleet shares.
         let chooses_branch = self.revision.is_none() || (self.is_of_branch && recorded.is_some());
@@ -291,7 +295,12 @@ impl RepositorySource {
         }
 
         let (revision, root) = known.root.as_ref()?;
-        let is_named = self.revision.as_deref() == Some(revision.as_str());
+        let named = known
+            .chosen
+            .as_ref()
+            .map(Revision::as_str)
+            .or(self.revision.as_deref());
+        let is_named = named == Some(revision.as_str());
         let is_known = self.cache.as_ref()?.has(revision, &self.options.path);
         (is_named && is_known).then(|| (revision.clone(), root.clone()))
     }

@@ -12,7 +12,7 @@ use treekeeper_core::status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, whole_seconds};
-use treekeeper_sync::operation::{Depth, Mode, Timestamp};
+use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::StatusAnswer;
@@ -24,9 +24,6 @@ use crate::operate::status;
 use crate::problem::Problem;
 use crate::repository::memory::REWOUND_WARNING;
 use crate::zk::{self, Session};
-
-/// How often a status or the drift is observed again because a sync has overlapped it.
-pub(super) const REPEATS_MAX: usize = 2;
 
 /// When a status fetches the branch.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,24 +37,6 @@ pub(super) enum Fetch {
 impl ClusterService {
     /// Returns the status. After `timeout`, it stops comparing the tree and asking git.
     pub(super) async fn observe(
-        &self,
-        fetch: Fetch,
-        timeout: Option<Duration>,
-        run: &mut Run<'_>,
-    ) -> Result<StatusAnswer, Problem> {
-        let mut answer = Box::pin(self.observe_once(fetch, timeout, run)).await?;
-        // After a concurrent sync, the reading, the comparison and the stage would describe different commits.
-        for _ in 0..REPEATS_MAX {
-            if !is_overtaken(&answer.status, run).await {
-                break;
-            }
-            answer = Box::pin(self.observe_once(Fetch::IfOutdated, timeout, run)).await?;
-        }
-        Ok(answer)
-    }
-
-    /// Reads the cluster, measures its drift and plans the next commit, and computes the status from those.
-    async fn observe_once(
         &self,
         fetch: Fetch,
         timeout: Option<Duration>,
@@ -92,7 +71,7 @@ impl ClusterService {
             cancel: &cancel,
         };
 
-        let (drift, mut warnings) = self.measure(reading.cluster(), &mut limited).await;
+        let (drift, mut warnings) = Box::pin(self.measure(&mut reading, &mut limited)).await;
         if !reading.convergence().holding.is_empty() {
             // The status itself tells of the restore.
             warnings.retain(|warning| !warning.starts_with(REWOUND_WARNING));
@@ -202,6 +181,10 @@ impl ClusterService {
         };
         let member = facts.member(&gates.cluster)?;
         known.is_stop_due = facts.stop_due(member).is_some();
+        // The stage's decision is about the commit that the cluster has now.
+        if member.unavailable.is_none() && member.current() != current.as_ref() {
+            return None;
+        }
 
         let outlook = facts
             .view(facts.stage(&self.stage()?.name)?, Timestamp::now())
@@ -264,8 +247,10 @@ impl ClusterService {
         known.unfollowed = note.await.ok().flatten();
     }
 
-    /// Returns the drift from the deployed commit, and the warnings of the comparison.
-    async fn measure(&self, cluster: &ClusterReading, run: &mut Run<'_>) -> (Drift, Vec<String>) {
+    /// Returns the drift from the deployed commit, and the warnings of the comparison. If a sync has made the comparison
+    /// start again, the reading is renewed too.
+    async fn measure(&self, reading: &mut ReadingWithDrift, run: &mut Run<'_>) -> (Drift, Vec<String>) {
+        let cluster = reading.cluster();
         let failed = |problem: Problem| UnknownDrift::Failed(problem.message().to_owned());
         let prepared = Compared::of(cluster).and_then(|deployed| {
             let repository = self
@@ -279,12 +264,25 @@ impl ClusterService {
                 ..sync::drift(syncer, repository, &deployed, None)
             })
         });
-        match prepared {
-            Err(reason) => (Drift::Unknown(reason), Vec::new()),
-            Ok(job) => {
-                let receipt = self.operate(job, run).await;
-                (Drift::measured(&receipt), receipt.warnings)
-            }
+        let receipt = match prepared {
+            Err(reason) => return (Drift::Unknown(reason), Vec::new()),
+            Ok(job) => self.operate(job, run).await,
+        };
+
+        let has_seen_later_sync = receipt.generation.is_some() && receipt.generation != generation(cluster);
+        let is_of_other_commit = receipt.revision.is_some() && receipt.revision != cluster.compared_commit();
+        if (has_seen_later_sync || is_of_other_commit)
+            && let Ok(later) = unless(run.cancel, self.read_cluster(run.connection.session())).await
+        {
+            *reading = later;
+        }
+        let drift = match Compared::of(reading.cluster()) {
+            Ok(deployed) => Drift::measured_from(&deployed, &receipt),
+            Err(reason) => Some(Drift::Unknown(reason)),
+        };
+        match drift {
+            Some(drift) => (drift, receipt.warnings),
+            None => (Drift::Unknown(UnknownDrift::overtaken()), Vec::new()),
         }
     }
 
@@ -378,6 +376,8 @@ impl ClusterService {
         if known.is_behind()
             && let Ok(receipt) = Box::pin(deploy::sync(self, &request, &Trigger::Status(target), run)).await
             && !run.cancel.is_cancelled()
+            // The plan of a cluster that has been synced meanwhile says nothing about this reading.
+            && known.reading().is_some_and(|it| receipt.generation.is_none() || receipt.generation == generation(it.cluster()))
         {
             // The ACL rules would lock a reader out, which does not block the cluster's syncers.
             let poll = Attempt::of(&receipt, Command::Sync);
@@ -388,15 +388,6 @@ impl ClusterService {
     }
 }
 
-/// Returns whether a sync has written since the cluster was read for this status.
-async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
-    let Some(before) = status.reading() else {
-        return false;
-    };
-    let progress = |cluster: &ClusterReading| (cluster.current(), cluster.state.is_applying());
-    let now = run
-        .cancel
-        .run_until_cancelled(zk::read_cluster(run.connection.session(), Depth::Versions))
-        .await;
-    matches!(now, Some(Ok(now)) if progress(&now) != progress(before.cluster()))
+fn generation(cluster: &ClusterReading) -> Option<u64> {
+    cluster.state.state().map(|state| state.generation)
 }

@@ -17,7 +17,7 @@ use treekeeper_sync::operation::{Failure, Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
-use super::observe::{Fetch, REPEATS_MAX};
+use super::observe::Fetch;
 use super::{ClusterService, Run, blocking, unless};
 use crate::deploy::{restore, sync};
 use crate::engine::{self, Updates};
@@ -468,23 +468,12 @@ impl ClusterService {
     async fn drift(&self, within: Option<&ZnodePath>, run: &mut Run<'_>) -> Result<Receipt, Problem> {
         let syncer = self.syncer()?;
         let within = within.filter(|path| !path.is_root());
-        let mut deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
-        let mut repeats = 0;
-        let mut receipt = loop {
-            let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
-            let receipt = self.operate(job, run).await;
-            if receipt.plan.as_ref().is_none_or(|plan| !plan.has_differences()) || repeats == REPEATS_MAX {
-                break receipt;
-            }
-
-            // The differences from a commit that a sync has replaced meanwhile are no drift.
-            let now = unless(run.cancel, status::deployed(run.connection.session())).await?;
-            if now == std::mem::replace(&mut deployed, now.clone()) {
-                break receipt;
-            }
-            repeats += 1;
-        };
-        self.add_repair(&mut receipt, within, run).await;
+        let deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
+        let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
+        let mut receipt = self.operate(job, run).await;
+        if !receipt.is_overtaken {
+            self.add_repair(&mut receipt, within, run).await;
+        }
 
         // An unmanaged path has no differences either, which must not be reported as the absence of drift.
         let is_unmanaged = receipt

@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, counted};
-use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::operation::{OVERTAKEN, Outcome, Receipt};
 use treekeeper_sync::plan::{Change, Counts};
 
 /// The measured drift of the live tree from the deployed commit.
@@ -35,6 +35,13 @@ pub enum UnknownDrift {
     Failed(String),
     /// The repository does not have the commit, as after a force push; the message is safe to print.
     Removed(String),
+}
+
+impl UnknownDrift {
+    /// Returns the reason for a comparison that other syncs have overtaken.
+    pub fn overtaken() -> UnknownDrift {
+        UnknownDrift::Failed(OVERTAKEN.to_owned())
+    }
 }
 
 impl fmt::Display for UnknownDrift {
@@ -95,6 +102,7 @@ impl Drift {
     /// Returns the drift that a plan of the deployed commit shows.
     pub fn measured(receipt: &Receipt) -> Drift {
         match (&receipt.outcome, &receipt.plan) {
+            (Outcome::Planned, _) if receipt.is_overtaken => Drift::Unknown(UnknownDrift::overtaken()),
             (Outcome::Planned, Some(plan)) => Drift::of(&plan.changes, plan.acls.differing()),
             (Outcome::Failed(failure), _) if failure.code == Some(Code::NO_REVISION) => {
                 Drift::Unknown(UnknownDrift::Removed(failure.message.clone()))
@@ -102,6 +110,17 @@ impl Drift {
             (Outcome::Failed(failure), _) => Drift::Unknown(UnknownDrift::Failed(failure.message.clone())),
             _ => Drift::Unknown(UnknownDrift::Unplannable),
         }
+    }
+
+    /// Returns the drift from `deployed`; `None` if syncs have overtaken the comparison, or made it one with another commit.
+    pub fn measured_from(deployed: &Compared, receipt: &Receipt) -> Option<Drift> {
+        let is_other = receipt
+            .revision
+            .as_ref()
+            .is_some_and(|commit| *commit != deployed.source);
+        let has_no_commit =
+            matches!(&receipt.outcome, Outcome::Failed(it) if it.code == Some(Code::NOTHING_TO_COMPARE));
+        (!is_other && !has_no_commit && !receipt.is_overtaken).then(|| Drift::measured(receipt))
     }
 
     /// Returns the drift that these changes and so many changes of ACLs would revert.
@@ -168,13 +187,8 @@ impl Compared {
         let revision = named
             .or_else(|| cluster.deployed())
             .ok_or(UnknownDrift::NothingDeployed)?;
-        let current = if cluster.deployed().as_ref() == Some(&revision) {
-            cluster.current()
-        } else {
-            None
-        };
         Ok(Compared {
-            source: current.unwrap_or_else(|| revision.clone()),
+            source: cluster.compared_commit().ok_or(UnknownDrift::NothingDeployed)?,
             revision,
             meaning: cluster.state.state().and_then(|state| state.meaning.clone()),
         })

@@ -367,6 +367,16 @@ impl ClusterReading {
         seen.or_else(|| self.deployed())
     }
 
+    /// Returns the commit whose files the live tree should match. Hosts run the version in `/hosts`, regardless of the
+    /// commit that was deployed.
+    pub fn compared_commit(&self) -> Option<Revision> {
+        let named = self.version().ok().and_then(|version| version.revision());
+        match named {
+            Some(named) if self.deployed().as_ref() != Some(&named) => Some(named),
+            _ => self.current().or_else(|| self.deployed()),
+        }
+    }
+
     /// Returns the deployed commit: the commit in the state, or else the commit in `/hosts`, or else the commit that
     /// `/hosts` had before the first batch.
     pub fn deployed(&self) -> Option<Revision> {

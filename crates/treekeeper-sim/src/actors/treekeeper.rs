@@ -297,6 +297,7 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
         },
         wanted: match (&ask.rollback, &ask.again, &ask.named) {
             (None, None, None) => CommitChoice::Newest,
+            (_, Some(_), _) if mode == Mode::Plan => CommitChoice::Deployed,
             _ => CommitChoice::Named,
         },
         within: ask.again.as_ref().and_then(|again| again.within.clone()),

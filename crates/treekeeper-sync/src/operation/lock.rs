@@ -174,7 +174,7 @@ async fn relate_again(
 
     let relation = fetch::relate(run, reading, &deployed, &target.revision).await?;
     let mut refetches = commit.resolved.refetches;
-    if !fetch::is_overtaken(relation, &reading.operation.options) || refetches.under_lock {
+    if !fetch::may_be_outdated(relation, &reading.operation.options) || refetches.under_lock {
         target.relation = Some((relation, deployed));
         return Ok(());
     }

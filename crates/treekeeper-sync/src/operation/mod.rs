@@ -36,6 +36,8 @@ use crate::plan::DiffCache;
 use crate::plan::saved::SavedPlan;
 
 pub use jiff::Timestamp;
+use preview::overtaken;
+pub use preview::overtaken::OVERTAKEN;
 pub use read::unusable::unusable;
 pub use transactions::acl_phase::ACL_GROUP_MAX;
 pub use types::answer::{
@@ -176,19 +178,23 @@ impl Operation {
     ) -> LocalBoxFuture<'a, Receipt> {
         Box::pin(async move {
             let mut run = Run::new(shell, cache);
-            for _ in 0..preview::ATTEMPTS_MAX {
+            let mut attempts = 0;
+            loop {
+                attempts += 1;
                 let mut progress = Progress::new(&self, run.shell.now());
                 let result = steps::take_steps(&self, &mut run, &mut progress).await;
 
-                // A preview has no lock, so it starts over if it may have taken another sync's writes for drift.
-                let is_overtaken = !self.takes_lock() && preview::is_overtaken(&mut run, &progress).await;
-                let receipt = std::mem::take(&mut run.receipt);
-                if !is_overtaken {
-                    return progress.conclude(result, receipt);
-                }
+                let result = match overtaken::is_overtaken(&mut run, &progress).await {
+                    Ok(true) if attempts < overtaken::ATTEMPTS_MAX => {
+                        run.receipt = Receipt::default();
+                        continue;
+                    }
+                    Ok(true) => overtaken::give_up(result, &mut run, &mut progress),
+                    Ok(false) => result,
+                    Err(failure) => result.and(Err(failure.into())),
+                };
+                return progress.conclude(result, run.receipt);
             }
-            let progress = Progress::new(&self, run.shell.now());
-            progress.conclude(Err(preview::always_overtaken()), run.receipt)
         })
     }
 

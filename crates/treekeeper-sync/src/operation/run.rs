@@ -1,5 +1,6 @@
 //! The shell and the output of a running operation, and the ways in which a step can end it.
 
+use super::preview::overtaken::LastSync;
 use super::{Failure, Outcome, Receipt, Shell};
 use crate::gate::Blocker;
 use crate::plan::DiffCache;
@@ -11,8 +12,8 @@ pub struct Run<'a> {
     pub cache: &'a mut Option<DiffCache>,
     pub receipt: Receipt,
     pub logged: Logged,
-    /// The generation of the state at the first read, after which a preview may read the live tree at any time.
-    pub first_generation: Option<u64>,
+    /// The last sync at the first read, after which a preview may read the live tree at any time.
+    pub first_read: LastSync,
 }
 
 /// Whether each line that is logged only once has been logged.
@@ -51,7 +52,7 @@ impl<'a> Run<'a> {
             cache,
             receipt: Receipt::default(),
             logged: Logged::default(),
-            first_generation: None,
+            first_read: LastSync::default(),
         }
     }
 }

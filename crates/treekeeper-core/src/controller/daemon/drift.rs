@@ -61,13 +61,12 @@ impl<P: Process> Daemon<P> {
         // Compute the desired tree's digest in the background, before a sync needs it.
         connection.hash_ahead();
         self.note_roots(&receipt);
-        let drift = Drift::measured(&receipt);
         let mut heals = Vec::new();
-        if drift.is_found() && compared(connection.session()).await?.as_ref() != Ok(&deployed) {
-            // Another client has deployed meanwhile, so the read mixes two commits.
+        let Some(drift) = Drift::measured_from(&deployed, &receipt) else {
+            // Another client has deployed meanwhile, and the status must get its commit first.
             self.handle_event(Event::CompareBy(self.now()));
             return Ok((Ending::Succeeded, heals));
-        }
+        };
 
         // A requested heal also runs the reloads and commands that earlier syncs still owe. Automatic work
         // leaves them to the watcher, so that it never waits for Solr.
@@ -109,8 +108,11 @@ impl<P: Process> Daemon<P> {
 
         // A heal may have reverted only a part of the drift.
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
-            let left = Drift::measured(&self.measure(&deployed, None, connection, cancel).await);
-            self.found(left).await;
+            let receipt = self.measure(&deployed, None, connection, cancel).await;
+            match Drift::measured_from(&deployed, &receipt) {
+                Some(left) => self.found(left).await,
+                None => self.handle_event(Event::CompareBy(self.now())),
+            }
         }
         Ok((ended(heals.last().unwrap_or(&receipt)), heals))
     }
@@ -183,12 +185,14 @@ impl<P: Process> Daemon<P> {
         let receipt = self
             .measure(&deployed, widened.common(), connection, cancel)
             .await;
-        let measured = Drift::measured(&receipt);
+        let Some(measured) = Drift::measured_from(&deployed, &receipt) else {
+            return true;
+        };
         // Nothing had drifted before, so this is all of the drift. Drift that is healed at once is never published.
         let is_news = measured.is_found()
             && matches!(self.drift(), Drift::Known(..))
             && self.schedule.drift == reconciler::Drift::Report;
-        if is_news && remembered(connection.session()).await == Some(deployed) {
+        if is_news {
             self.name_drifted(&receipt);
             self.found(measured.clone()).await;
             self.known.drift_at = Some(self.time());

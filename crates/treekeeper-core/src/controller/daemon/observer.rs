@@ -287,14 +287,7 @@ impl<P: Process> Observer<P> {
             .service
             .drive(Task::Compare(&deployed, changes.common()), &mut run)
             .await;
-
-        // The writes of a sync that began meanwhile would look like drift.
-        let after = self
-            .runtime()
-            .until_cancelled(ended, status::deployed(connection.session()))
-            .await?
-            .ok()?;
-        (after == deployed).then(|| Drift::measured(&receipt))
+        Drift::measured_from(&deployed, &receipt)
     }
 }
 

@@ -67,7 +67,7 @@ pub async fn resolve(
         }
 
         let relation = relate(run, reading, &deployed, &resolved.target.revision).await?;
-        if !is_overtaken(relation, options) || refetches.after_fetch {
+        if !may_be_outdated(relation, options) || refetches.after_fetch {
             resolved.target.relation = Some((relation, deployed));
             break resolved;
         }
@@ -120,8 +120,31 @@ pub async fn relate(
 }
 
 /// Returns whether another syncer may have deployed a commit that is newer than the fetch.
-pub fn is_overtaken(relation: Relation, options: &SyncOptions) -> bool {
+pub fn may_be_outdated(relation: Relation, options: &SyncOptions) -> bool {
     matches!(relation, Relation::Backward | Relation::Unknown) && options.wanted == CommitChoice::Newest
+}
+
+/// Returns the commit that the live tree is compared with. A sync may have begun since the caller read the cluster.
+fn compared_commit(reading: &Reading<'_>) -> Result<Revision, End> {
+    let unavailable = |why: &str| {
+        let message = format!("cannot compare the live tree with a commit: {why}");
+        End::Failed(Failure::new(message).with_code(Code::NOTHING_TO_COMPARE))
+    };
+    let cluster = &reading.cluster;
+    if cluster.state.is_applying() {
+        return Err(unavailable("a sync is incomplete"));
+    }
+    let meaning = reading.operation.options.meaning();
+    if cluster
+        .state
+        .state()
+        .is_some_and(|state| state.other_meaning(&meaning).is_some())
+    {
+        return Err(unavailable("a sync has changed how the files are read"));
+    }
+    cluster
+        .compared_commit()
+        .ok_or_else(|| unavailable("no commit is deployed"))
 }
 
 async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -> Result<Resolved, End> {
@@ -131,14 +154,15 @@ async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -
         Mode::Plan => reading.prefetch_scope(run),
         Mode::DryRun | Mode::Apply => Scope::default(),
     };
+    let mut known = KnownCommits::of(&reading.cluster);
+    if options.wanted == CommitChoice::Deployed {
+        known.chosen = Some(compared_commit(reading)?);
+    }
     let Fetched {
         revision,
         mut repository,
         branch,
-    } = run
-        .shell
-        .fetch(KnownCommits::of(&reading.cluster), prefetch)
-        .await?;
+    } = run.shell.fetch(known, prefetch).await?;
 
     // A repository is identified by its root commit, which a shallow clone lacks, so trust the state.
     if options.lacks_history

@@ -6,6 +6,7 @@ use treekeeper_model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, R
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
 
 use self::unusable::unusable;
+use super::preview::overtaken::LastSync;
 use super::run::{End, Run};
 use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
 use crate::gate::{self, Blocker, Policy};
@@ -55,7 +56,7 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         stop_seen,
     };
     reading.record(run);
-    run.first_generation = run.receipt.generation;
+    run.first_read = LastSync::of(&reading.cluster);
     reading.check_stop(run)?;
     Ok(reading)
 }

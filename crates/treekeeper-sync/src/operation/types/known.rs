@@ -14,6 +14,8 @@ pub struct KnownCommits {
     pub root: Option<(Revision, Revision)>,
     /// The branch that the cluster follows.
     pub branch: Option<String>,
+    /// The commit to resolve in place of the shell's own, if the operation has chosen one.
+    pub chosen: Option<Revision>,
 }
 
 impl KnownCommits {
@@ -26,6 +28,7 @@ impl KnownCommits {
             deployed: cluster.deployed(),
             branch: cluster.state.state().and_then(|state| state.branch.clone()),
             root,
+            chosen: None,
         }
     }
 

@@ -97,6 +97,8 @@ pub enum CommitChoice {
     Newest,
     /// The commit that the user named.
     Named,
+    /// The commit that the cluster has when it is read, for a comparison with the live tree.
+    Deployed,
 }
 
 /// Whether a sync applies its plan or only shows it.

@@ -17,13 +17,14 @@ use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::line::Line;
 use treekeeper_core::report::reply::Reply;
-use treekeeper_core::status::drift::Compared;
+use treekeeper_core::status::drift::{Compared, Drift};
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
+use treekeeper_model::remedy::Retry;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{SecretPaths, ZnodePath, counted};
 use treekeeper_sources::treefile::Diagnostic;
-use treekeeper_sync::operation::Outcome;
+use treekeeper_sync::operation::{OVERTAKEN, Outcome};
 use treekeeper_sync::plan::Change;
 use treekeeper_sync::remedies::Command;
 
@@ -86,9 +87,12 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let paths: Vec<ZnodePath> = paths.collect::<Result<_, _>>()?;
     let top = capture::top_of_clone()?;
     let repository = settings.repository()?;
-    let compared = block_on(on_session(&connection, async |session| {
-        status::deployed(session).await
-    }))?;
+    let deployed = || {
+        block_on(on_session(&connection, async |session| {
+            status::deployed(session).await
+        }))
+    };
+    let mut compared = deployed()?;
 
     // The drift is the plan that would restore the deployed commit.
     let service = ClusterService::new(&settings)?.for_reading();
@@ -101,7 +105,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let mut secret = SecretPaths::default();
     let mut create_only = BTreeSet::new();
     let mut ignored = BTreeSet::new();
-    for path in &paths {
+    for (place, path) in paths.iter().enumerate() {
         let within = (!path.is_root()).then(|| path.clone());
         let job = sync::drift(service.syncer()?, &repository, &compared, within.clone());
         let receipt = client::edit(global, &service, job)?;
@@ -114,6 +118,11 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             );
         }
 
+        // The comparison follows a sync that overtakes it, but all paths must be compared with one commit.
+        if place == 0 && receipt.revision.as_ref() != Some(&compared.source) {
+            compared = deployed()?;
+        }
+        Drift::measured_from(&compared, &receipt).ok_or_else(overtaken)?;
         let plan = receipt.plan.unwrap_or_default();
         secret.clone_from(&plan.secret);
         // `owned` has the differences that a sync leaves alone because of create-only or ignored znodes. Its
@@ -124,8 +133,10 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         // A refused commit can add a mount over live data, which is no drift of the deployed commit.
         let mut is_new = false;
         if let Some(newest) = &newest {
-            let job = sync::drift(service.syncer()?, &repository, newest, within);
-            let pending = client::edit(global, &service, job)?.plan.unwrap_or_default();
+            let job = sync::comparison(service.syncer()?, &repository, newest, within);
+            let pending = client::edit(global, &service, job)?;
+            Drift::measured_from(newest, &pending).ok_or_else(overtaken)?;
+            let pending = pending.plan.unwrap_or_default();
             let is_deployed = |path: &ZnodePath| {
                 !is_unmanaged
                     && receipt
@@ -195,6 +206,10 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         }
         Err(found) => print_invalid(global, &found, settings.secret_names()),
     }
+}
+
+fn overtaken() -> Problem {
+    Problem::error(format!("{OVERTAKEN}, so nothing was captured")).with_remedy(Retry::BetweenSyncs)
 }
 
 /// Returns the newest commit, unless it is deployed or git cannot be reached.

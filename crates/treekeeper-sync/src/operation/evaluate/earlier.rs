@@ -123,16 +123,22 @@ impl<'a> Deployment<'a> {
         trees.into_iter().map(|tree| self.comparable(tree)).collect()
     }
 
-    /// Returns whether the deployed commit is gone from the branch or was read with other settings; the mirror may
-    /// still have it.
+    /// Returns whether the deployed commit cannot show what wrote the live tree, although the mirror may have it: it is
+    /// from another repository, or was read with other settings.
     fn is_history_lost(&self) -> bool {
-        let is_lost = match self.target.relation.as_ref().map(|(relation, _)| relation) {
+        let is_unknown = matches!(self.target.relation, Some((Relation::Unknown, _)));
+        let is_adopted = self.policy.overrides.adopt && self.is_deployed_commit_dropped();
+        is_unknown || is_adopted || (self.versions.is_other_meaning() && self.versions.moved_from().is_none())
+    }
+
+    /// Returns whether the branch no longer has the deployed commit, as after a force push.
+    pub fn is_deployed_commit_dropped(&self) -> bool {
+        match self.target.relation.as_ref().map(|(relation, _)| relation) {
             None | Some(Relation::Same | Relation::Forward) => false,
             Some(Relation::Backward) => self.options.wanted == CommitChoice::Newest,
             Some(Relation::Diverged) => self.policy.intent != Intent::Rollback,
             Some(Relation::Unknown) => true,
-        };
-        is_lost || (self.versions.is_other_meaning() && self.versions.moved_from().is_none())
+        }
     }
 
     /// Returns the commits that were rolled back to the target, including the commit that this sync rolls back.

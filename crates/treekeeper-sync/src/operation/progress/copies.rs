@@ -74,7 +74,9 @@ impl Progress<'_> {
                 .take_if(|number| taken.is_some_and(|taken| taken.contains(number)));
         }
 
-        let earlier = &deployment.map(|it| it.earlier_trees()).unwrap_or_default();
+        // A commit that a force push has dropped may be left only in this mirror, so git cannot restore its data.
+        let restorable = deployment.filter(|it| !it.is_deployed_commit_dropped());
+        let earlier = &restorable.map(|it| it.earlier_trees()).unwrap_or_default();
         let commits = deployment.map(|it| DriftCheck {
             new: it.desired,
             earlier,

@@ -246,3 +246,34 @@ fn a_daemon_heals_and_overwrites_only_on_request() {
     send("POST /api/v1/heal", "{}");
     wait("the heal", || !fixture.session().exists("/app/theirs"));
 }
+
+#[test]
+fn changes_of_an_amended_commit_are_not_taken_for_manual_edits() {
+    let fixture = Fixture::synced(&[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
+    let dropped = tree(1, 2) + "  /dropped\n";
+    fixture.commit("dropped", &[("treekeeper.toml", LINE), ("a.zk", &dropped)]);
+    fixture.run("sync").expect(0);
+    fixture.session().set("/app/theirs", b"{\"n\":7}");
+    fixture.repository.git(&["reset", "--quiet", "--hard", "HEAD~1"]);
+    fixture.commit("amended", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 3))]);
+
+    let refusal = fixture.refusal(&["sync"], 3);
+    assert!(
+        refusal.contains("--allow-rewind") && !refusal.contains("--overwrite"),
+        "{refusal}"
+    );
+    let other_mirror = fixture.repository.place("other-mirror");
+    let other_mirror = ["--tree-directory", other_mirror.to_str().unwrap()];
+    for unreadable in [&other_mirror[..], &["--adopt"]] {
+        let refusal = fixture.refusal(&[&["sync", "--allow-rewind"], unreadable].concat(), 3);
+        assert!(refusal.contains("TK1028"), "{refusal}");
+    }
+
+    let said = fixture.said(&["sync", "--allow-rewind"]);
+    assert!(
+        said.contains("Saved 2 znodes") && !said.contains("changed in ZooKeeper"),
+        "{said}"
+    );
+    assert_eq!(values(&fixture), [1, 3, 7]);
+    assert!(!fixture.session().exists("/app/dropped"));
+}

@@ -101,6 +101,11 @@ impl Replica {
         })
     }
 
+    /// Returns whether a session has taken part in the election.
+    pub fn is_candidate(&self, session: i64) -> bool {
+        self.candidate == Some(session)
+    }
+
     /// Tells the leader that the branch may have moved.
     pub async fn forward<C: Client>(client: &C) -> Result<(), C::Error> {
         create_own(client, &format!("{REQUESTS_PATH}/{POLL}"), b"")

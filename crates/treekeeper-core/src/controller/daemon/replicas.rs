@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::join;
+use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::utc;
+use treekeeper_sync::exchange::Found;
 use treekeeper_sync::exchange::{Client, Elected};
 use treekeeper_sync::operation::{Failure, Timestamp};
 use treekeeper_sync::reconciler::requests::Request;
@@ -56,6 +58,22 @@ impl<P: Process> Daemon<P> {
             self.read_requests(session, &elected).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether this replica is a candidate, although it may read neither treekeeper's znodes nor the hosts'.
+    ///
+    /// Such a replica can do nothing, and must not count as a running daemon.
+    pub(super) async fn is_locked_out(&self, session: &SessionOf<P>) -> bool {
+        let Some(observation) = self.known.observation() else {
+            return false;
+        };
+        if !self.replica.is_candidate(session.id()) {
+            return false;
+        }
+
+        let hosts = observation.cluster.hosts_path.path().as_str();
+        let found = session.get_all_permitted([OWN_PATH, hosts]).await;
+        found.is_ok_and(|found| found.iter().all(|znode| matches!(znode, Found::Refused(_))))
     }
 
     async fn elected(&mut self, role: Role) {

@@ -173,7 +173,14 @@ impl<P: Process> Daemon<P> {
             .clone()
             .unless_cancelled(cancel, self.observe(&mut connection, cancel))
             .await;
-        if connection.is_usable() {
+        // A replica that is locked out may not delete its candidate, so it ends the session and joins on another one.
+        let is_locked_out = read.as_ref().is_err_and(Problem::is_of_record)
+            && self
+                .runtime
+                .until_cancelled(cancel, self.is_locked_out(connection.session()))
+                .await
+                == Some(true);
+        if connection.is_usable() && !is_locked_out {
             self.connection = Some(connection)
         } else {
             connection.close().await;

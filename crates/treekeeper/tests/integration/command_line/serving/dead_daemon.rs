@@ -6,7 +6,8 @@ use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use crate::support::fixture::Fixture;
-use crate::support::other_client;
+use crate::support::other_client::{self, OtherClient};
+use crate::support::requests::request;
 
 fn status(fixture: &Fixture) -> Value {
     serde_json::from_str(&fixture.run("status --json --exit-code").expect(0).stdout).unwrap()
@@ -81,4 +82,31 @@ fn daemon_state_is_unknown_when_the_election_is_unreadable() {
             .stdout
             .contains("cannot determine whether a daemon is running")
     );
+}
+
+#[test]
+fn daemon_leaves_the_election_only_while_it_is_locked_out() {
+    let mut fixture = Fixture::for_daemon();
+    fixture.start_daemon(&["--poll", "1s"]);
+    let owner = OtherClient::with(other_client::with_digest(fixture.connect(), "owner:secret"));
+    let set_acl = |path, acl: &[Acl]| other_client::wait(owner.client().set_acl(path, acl, -1)).unwrap();
+    let closed = [Acl::new(Permissions::ALL, "auth", "")];
+    let candidates = || owner.children("/treekeeper/leader");
+    let deployed = fixture.commit_value("first");
+    fixture.wait_for_commit(&deployed);
+    let first_candidate = candidates();
+
+    set_acl("/hosts", &closed);
+    wait("the denial", || {
+        request(fixture.address(), "GET /readyz HTTP/1.1\r\nHost: localhost", "").0 != 200
+    });
+    assert_eq!(candidates(), first_candidate);
+
+    set_acl("/treekeeper", &closed);
+    wait("the daemon to leave", || candidates().is_empty());
+
+    set_acl("/hosts", &Acl::open());
+    set_acl("/treekeeper", &Acl::open());
+    fixture.wait_for_commit(&fixture.commit_value("second"));
+    assert_eq!(candidates().len(), 1);
 }

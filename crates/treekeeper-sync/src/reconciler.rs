@@ -65,6 +65,8 @@ pub enum Event {
     CompareBy(Moment),
     /// The newest commit must be polled by this time.
     PollBy(Moment),
+    /// The cluster must be read again by this time.
+    ReadBy(Moment),
 }
 
 /// A task of the daemon. Only one task runs at a time.
@@ -240,6 +242,7 @@ impl Reconciler {
                 self.comparison.due_by(at);
             }
             Event::PollBy(at) => self.poll.due_by(at),
+            Event::ReadBy(at) => self.schedule_change_check(at),
         }
     }
 

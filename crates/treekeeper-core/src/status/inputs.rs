@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterState;
-use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pause;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
@@ -234,14 +233,7 @@ impl StatusInputs {
         let Some((cluster, _)) = &self.cluster else {
             return Some(poll);
         };
-        let is_gone = |code: &Code| match *code {
-            Code::STOPPED => !cluster.stopped,
-            Code::PINNED => cluster.cluster().pin().is_none(),
-            Code::NOT_CONVERGED => cluster.denied().is_empty() && cluster.convergence().passes_gate(),
-            Code::LOCK_HELD => cluster.observation.contenders.is_empty() && cluster.denied().is_empty(),
-            _ => false,
-        };
-        (poll.codes.is_empty() || !poll.codes.iter().all(is_gone)).then_some(poll)
+        (!cluster.has_lifted(&poll.codes)).then_some(poll)
     }
 
     /// Returns the active pauses of automatic syncs and self-healing, as far as they are known.

@@ -10,6 +10,7 @@ use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
 use treekeeper_sync::plan::{Change, DriftFingerprint, Plan};
 use treekeeper_sync::reconciler::{Event, HealScope, Heals};
 
+use super::UNWATCHED_PAUSE;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
 use super::{Daemon, Notice};
 use crate::controller::connection::{ClusterClient, Connection};
@@ -17,9 +18,11 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
 use crate::controller::store::records;
+use crate::outcome::reasons;
 use crate::problem::Problem;
 use crate::report::ending;
 use crate::status::drift::Compared;
+use crate::status::reading::ReadingWithDrift;
 
 /// The most attempts at one heal. Each omits the changes for which the previous attempt was refused or denied.
 const ATTEMPTS_MAX: usize = 4;
@@ -59,6 +62,7 @@ impl<P: Process> Daemon<P> {
         }
 
         self.known.heal_failure = None;
+        self.heal_blockers.clear();
         // Each mark is the fingerprint of one change to revert.
         let mut marks = verdict.healing;
         let mut receipts = Vec::new();
@@ -73,6 +77,7 @@ impl<P: Process> Daemon<P> {
             if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next();
+                self.heal_blockers = reasons::codes(&receipt);
             }
 
             // Changes that are refused must not hold up the others.
@@ -84,6 +89,17 @@ impl<P: Process> Daemon<P> {
             marks = rest;
         }
         Ok(receipts)
+    }
+
+    /// Schedules the heal that a stop, the lock or the hosts have blocked, if a new reading shows that they no longer do.
+    pub(super) fn retry_blocked_heal(&mut self, reading: &ReadingWithDrift) {
+        if reading.has_lifted(&self.heal_blockers) {
+            self.heal_blockers.clear();
+            self.handle_event(Event::CompareBy(self.now()));
+        } else if self.heal_blockers.contains(&Code::LOCK_HELD) {
+            // No watch reports the end of the lock.
+            self.handle_event(Event::ReadBy(self.now() + UNWATCHED_PAUSE));
+        }
     }
 
     /// Makes one attempt to revert the drift with these fingerprints.

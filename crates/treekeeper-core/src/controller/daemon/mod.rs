@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join3;
+use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::exchange::agent::first;
@@ -92,6 +93,8 @@ pub struct Daemon<P: Process> {
     is_rewound: bool,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
+    /// The codes of the reasons why the last heal was refused.
+    heal_blockers: Vec<Code>,
     /// The queued actions, while this replica is the leader.
     actions: VecDeque<QueueEntry>,
     /// Whether an operator has aborted the last operation.
@@ -156,6 +159,7 @@ impl<P: Process> Daemon<P> {
             replica: Replica::default(),
             is_rewound: false,
             drifted: Arc::default(),
+            heal_blockers: Vec::new(),
             actions: VecDeque::new(),
             was_aborted: false,
             watching: None,

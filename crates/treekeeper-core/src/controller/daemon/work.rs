@@ -364,6 +364,7 @@ impl<P: Process> Daemon<P> {
         let report = ReadingWithDrift::of(observation, self.drift(), self.runtime.time())
             .with_files(self.service.meaning().as_ref());
         self.process.record(Progress::Read(&report));
+        self.retry_blocked_heal(&report);
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
         let target = self.known.newest.as_ref().map(|newest| &newest.commit);
         // The deployed commit has changed, and not to the one that this daemon wants to deploy.

@@ -172,6 +172,36 @@ fn drift_is_healed_when_its_pause_ends() {
 }
 
 #[test]
+fn blocked_heal_is_retried_when_the_stop_or_the_lock_ends() {
+    let fixture = Fixture::for_daemon();
+    fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    let edit = |path, blocker: &str| {
+        fixture.session().set(path, b"edited");
+        wait("the refusal", || {
+            state(&address)
+                .to_string()
+                .contains(&format!("self-healing failed: {blocker}"))
+        });
+    };
+    let is_healed = |path| fixture.session().get(path) != b"edited";
+
+    fixture.run("stop").expect(0);
+    edit("/app/a", "the cluster is stopped");
+    fixture.run("resume").expect(0);
+    wait("the heal after the stop", || is_healed("/app/a"));
+
+    let candidate = fixture
+        .session()
+        .create_candidate("/ZktoolsLocks/,hosts/other-lock--", b"0");
+    wait("the end of the drift", || state(&address)["state"] == "in-sync");
+    edit("/app/b", "");
+    fixture.session().delete(&candidate);
+    wait("the heal after the lock", || is_healed("/app/b"));
+}
+
+#[test]
 fn self_healing_continues_past_a_refusal_and_skips_contested_znodes() {
     let fixture = Fixture::builder()
         .files(APP_FILES)

@@ -336,6 +336,6 @@ mod tests {
             ("/a\n  n = 1\n/b\n  n =\n", &[0]),
             ("/a\n  n = 1\n", &[1]),
         ];
-        insta::assert_snapshot!(lines(&history), @"unidentified commits in 000000000000..222222222222: /a");
+        insta::assert_snapshot!(lines(&history), @"unidentified commits in 000000000000..222222222222 (some could not be read): /a");
     }
 }

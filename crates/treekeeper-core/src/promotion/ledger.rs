@@ -280,12 +280,13 @@ impl Verdict {
         }
     }
 
-    /// Resets the progress of the watch, but keeps the digest of the tree.
+    /// Resets the progress of the watch, but keeps the digest of the tree and the origin of a failure.
     fn end_watch(&mut self) {
         self.owed = None;
         self.differs = None;
         self.overdue = false;
         self.watch = Progress {
+            has_failed_on_hosts: self.has_failed_on_hosts(),
             tree: self.watch.tree.take(),
             ..Progress::default()
         };

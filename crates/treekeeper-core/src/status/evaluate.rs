@@ -217,7 +217,7 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
         .state
         .state()
         .and_then(|state| state.undone_deployment());
-    // Broken hosts do not explain an older failure, or a failed health check.
+    // Broken hosts do not explain the failure of an older commit, or a failed health check.
     let explains_failure = |commit: &Revision| {
         let failed = reading
             .verdict

@@ -133,7 +133,8 @@ impl ClusterStatus {
             return None;
         }
         Some(format!(
-            "the next commit, {commit:.12}, reintroduces {}, which was rolled back; push a revert unless that is intended",
+            "the next commit, {commit:.12}, reintroduces {}, which was rolled back; push a revert \
+             unless that is intended",
             recurrence.description()
         ))
     }

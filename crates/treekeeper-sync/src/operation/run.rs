@@ -1,6 +1,8 @@
 //! The shell and the output of a running operation, and the ways in which a step can end it.
 
-use super::preview::overtaken::LastSync;
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::ClusterReading;
+
 use super::{Failure, Outcome, Receipt, Shell};
 use crate::gate::Blocker;
 use crate::plan::DiffCache;
@@ -14,6 +16,13 @@ pub struct Run<'a> {
     pub logged: Logged,
     /// The last sync at the first read, after which a preview may read the live tree at any time.
     pub first_read: LastSync,
+}
+
+/// The facts that every sync changes: treekeeper's generation, or the commit that another syncer names in `/hosts`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LastSync {
+    generation: Option<u64>,
+    commit: Option<Revision>,
 }
 
 /// Whether each line that is logged only once has been logged.
@@ -53,6 +62,16 @@ impl<'a> Run<'a> {
             receipt: Receipt::default(),
             logged: Logged::default(),
             first_read: LastSync::default(),
+        }
+    }
+}
+
+impl LastSync {
+    /// Returns the last sync that a reading shows.
+    pub fn of(cluster: &ClusterReading) -> LastSync {
+        LastSync {
+            generation: cluster.state.state().map(|state| state.generation),
+            commit: cluster.compared_commit(),
         }
     }
 }

@@ -70,6 +70,9 @@ impl MaskedPlan {
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
             // There is no plan, so the messages say why.
             _ if !self.is_made() => return ending::lines(receipt, command),
+            PlanKind::Drift if receipt.is_overtaken => {
+                return receipt.warnings.iter().cloned().map(Line::Warning).collect();
+            }
             PlanKind::Drift if quiet || is_markdown || self.plan.is_empty() => return lines,
             PlanKind::Drift => return self.repair_hints(),
             // The plan shows the changes that a sync would make.

@@ -439,7 +439,12 @@ mod tests {
         let host = |number| host(&format!("web-{number}"), true, None);
         let snapshot = Snapshot::blocked(
             (10..35).map(|number| format!("reason {number}")).collect(),
-            |reading| reading.hosts = (0..5_000).map(host).collect(),
+            |reading| {
+                reading.hosts = (0..5_000).map(host).collect();
+                std::sync::Arc::make_mut(&mut reading.observation)
+                    .convergence
+                    .total = 5_000;
+            },
         );
         let page = rendered(&snapshot);
         assert!(page.contains("and 15 more"));

@@ -1,12 +1,10 @@
 //! The one rule for whether a sync has overtaken a read. A preview takes no lock, so another sync's writes can look
 //! like drift, or like changes that the previewed commit would make.
 
-use treekeeper_model::Revision;
-use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::remedy::Retry;
 
 use crate::operation::progress::Progress;
-use crate::operation::run::{End, Run};
+use crate::operation::run::{End, LastSync, Run};
 use crate::operation::{Depth, Failure};
 
 /// How often a preview is computed while other syncs overtake it.
@@ -14,23 +12,6 @@ pub const ATTEMPTS_MAX: usize = 3;
 
 /// The cause of a preview that was overtaken at every attempt.
 pub const OVERTAKEN: &str = "other syncs kept changing the tree";
-
-/// The facts that every sync changes: treekeeper's generation, or the commit that another syncer names in `/hosts`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LastSync {
-    generation: Option<u64>,
-    commit: Option<Revision>,
-}
-
-impl LastSync {
-    /// Returns the last sync that a reading shows.
-    pub fn of(cluster: &ClusterReading) -> LastSync {
-        LastSync {
-            generation: cluster.state.state().map(|state| state.generation),
-            commit: cluster.compared_commit(),
-        }
-    }
-}
 
 /// Returns whether a preview shows differences, and a sync has written since the operation first read the cluster.
 pub async fn is_overtaken(run: &mut Run<'_>, progress: &Progress<'_>) -> Result<bool, Failure> {

@@ -6,8 +6,7 @@ use treekeeper_model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, R
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
 
 use self::unusable::unusable;
-use super::preview::overtaken::LastSync;
-use super::run::{End, Run};
+use super::run::{End, LastSync, Run};
 use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
 use crate::gate::{self, Blocker, Policy};
 

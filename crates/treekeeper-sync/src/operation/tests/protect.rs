@@ -117,7 +117,7 @@ fn plan_reports_deletes_of_protected_znodes() {
         ..world()
     };
     insta::assert_snapshot!(world.sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe files
+    read fetch relate files read observe files read
     planned, would be refused: the plan deletes /a/keep, protected by /a/keep in the repository file
     ");
 }

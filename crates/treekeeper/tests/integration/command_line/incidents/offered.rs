@@ -256,13 +256,16 @@ fn suggested_command_combines_all_overrides_with_user_flags() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
     The operation would also be blocked by:
       - [TK1003] history was rewritten: <second short> does not descend from the deployed commit <first short>
-      - [TK1028] git and ZooKeeper differ at /app, and no deployed commit shows which side changed
+      - [TK1007] the plan deletes 3 znodes; the limit is 1
+        /app: 3 of 4 znodes (75%)
+      - [TK1028] both git and another client changed /app
         /app, from ZooKeeper (-) to git (+):
             ~ n = 7 -> 2
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: restore the branch, or `git merge` the deployed commit into it and push
-    hint: to keep the live value, copy it into the repository and commit
-    hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that are not in the target commit's history and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live /app`
+    hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that are not in the target commit's history, allows the deletions once and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --allow-delete 3 --overwrite /app --lock-wait 60s --reason 'a test'`
     ");
 }
 

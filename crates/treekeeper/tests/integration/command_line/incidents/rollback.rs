@@ -280,6 +280,7 @@ fn pinned_cluster_refuses_sync_and_reports_the_pin_author() {
     - /a/old
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <second short> "Edit" (branch main):
+    warning: this commit reintroduces the change to /a, /a/new, /a/old from <first short>..<second short>, which was rolled back
     A sync would be blocked now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
     hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
@@ -306,6 +307,7 @@ fn unpin_lets_syncs_follow_the_branch_again() {
     assert_snapshot!(fixture.said(&["unpin"]), @"
     Unpinned: the cluster was pinned at <first short> by MACHINE since TIME.
     Syncs follow the branch again; `treekeeper plan` previews the next sync.
+    warning: the next commit, <third short>, reintroduces the change to /a/old from <first short>..<second short>, which was rolled back; push a revert unless that is intended
     ");
     assert_eq!(fixture.freeze_tree(), before);
     assert_eq!(fixture.session().json("/treekeeper/state")["pinned"], json!(null));

@@ -77,12 +77,18 @@ fn an_automatic_rollback_keeps_drift_while_the_pauses_are_unreadable() {
 }
 
 #[test]
-fn sync_warns_that_a_heal_pause_is_ignored_after_a_force_push() {
+fn sync_warns_that_a_heal_pause_is_ignored_without_the_deployed_commit() {
     let fixture = with_hotfix();
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
     fixture.commit("rewritten", &[("a.zk", "/a\n  n = 1\n/b\n  n = 3\n")]);
-    let said = fixture.said(&["sync", "--allow-rewind"]);
+    let other_mirror = fixture.repository.place("other-mirror");
+    let said = fixture.said(&[
+        "sync",
+        "--allow-rewind",
+        "--tree-directory",
+        other_mirror.to_str().unwrap(),
+    ]);
     assert!(said.contains("a pause of self-healing does not apply"), "{said}");
 }
 

@@ -125,8 +125,15 @@ fn without_a_deployed_commit_only_missing_znodes_are_written() {
     assert_eq!(values(&fixture), [7, 1, 1]);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
     fixture.commit("rewritten", &[("treekeeper.toml", LINE), ("a.zk", &tree(7, 3))]);
-    fixture.refusal(&["sync", "--allow-rewind"], 3);
-    fixture.said(&["sync", "--allow-rewind", "--overwrite", "/app/ours"]);
+    let other_mirror = fixture.repository.place("other-mirror");
+    let sync = [
+        "sync",
+        "--allow-rewind",
+        "--tree-directory",
+        other_mirror.to_str().unwrap(),
+    ];
+    fixture.refusal(&sync, 3);
+    fixture.said(&[&sync[..], &["--overwrite", "/app/ours"]].concat());
     assert_eq!(values(&fixture), [7, 3, 1]);
     assert_eq!(fixture.session().text("/app/new"), "only here");
 }

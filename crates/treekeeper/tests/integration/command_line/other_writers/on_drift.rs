@@ -108,12 +108,21 @@ fn saved_plan_records_the_keep_policy() {
 }
 
 #[test]
-fn keep_policy_overwrites_and_backs_up_drift_after_a_force_push() {
+fn keep_policy_overwrites_and_backs_up_drift_without_the_deployed_commit() {
     let fixture = drifted();
     fixture.said(&["sync", "--on-drift", "keep"]);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
     fixture.commit("rewritten", &[("a.zk", &FIRST.replace("n = 1", "n = 5"))]);
-    let said = fixture.said(&["sync", "--on-drift", "keep", "--allow-rewind"]);
+    let other_mirror = fixture.repository.place("other-mirror");
+    let other_mirror = other_mirror.to_str().unwrap();
+    let said = fixture.said(&[
+        "sync",
+        "--on-drift",
+        "keep",
+        "--allow-rewind",
+        "--tree-directory",
+        other_mirror,
+    ]);
     assert!(said.contains("on_drift = \"keep\" does not apply"), "{said}");
     assert!(said.contains("Saved 4 znodes in backup 3"), "{said}");
     fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);

@@ -75,7 +75,7 @@ fn sync_and_status_use_a_bounded_number_of_round_trips() {
     fixture.run("sync").expect(0);
 
     expect_round_trips(&fixture, "sync", 10, |value| commit_configsets(&fixture, value));
-    expect_round_trips(&fixture, "status", 7, |_| ());
+    expect_round_trips(&fixture, "status", 6, |_| ());
     expect_round_trips(&fixture, "sync", 4, |_| ());
 }
 

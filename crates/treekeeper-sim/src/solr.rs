@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use treekeeper_core::controller::Runtime;
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
-use treekeeper_sync::solr::{Configsets, Evidence, Nodes, Response, SolrCloud, Unanswered};
+use treekeeper_sync::solr::{Configsets, Nodes, Response, SolrCloud, SolrMessage, Unanswered};
 
 use crate::planted::{Harm, SOLR_CORES, SOLR_FILE};
 use crate::process::Clock;
@@ -238,7 +238,7 @@ impl Configsets for Solr {
     }
 
     /// The model's errors quote no file.
-    async fn mask(&self, _: &ZnodePath, _: &mut Evidence<'_>) {}
+    async fn mask(&self, _: &ZnodePath, _: Vec<&mut SolrMessage>) {}
 
     fn are_promoted(&self) -> bool {
         true

@@ -6,7 +6,7 @@ use treekeeper_model::follow_up::Reload;
 use treekeeper_model::secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::solr::{Configsets, Evidence, SolrCloud};
+use treekeeper_sync::solr::{Configsets, SolrCloud, SolrMessage};
 
 use super::collections::{read_collection, read_collections};
 use crate::plaintext;
@@ -55,14 +55,16 @@ impl Configsets for LiveConfigsets<'_> {
         Some(SolrCloud::of(&root, &read))
     }
 
-    async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>) {
-        let Some(secrets) = self.secrets_of(configset).await else {
-            return evidence.withhold_messages(plaintext::WITHHELD, |message| {
-                plaintext::withhold("Solr", message)
-            });
-        };
-        for cause in evidence.messages() {
-            *cause = self.without(&secrets, cause);
+    async fn mask(&self, configset: &ZnodePath, messages: Vec<&mut SolrMessage>) {
+        let secrets = self.secrets_of(configset).await;
+        for message in messages {
+            match &secrets {
+                Some(secrets) => message.text = self.without(secrets, &message.text),
+                None => {
+                    plaintext::withhold("Solr", &message.text);
+                    message.withhold(plaintext::WITHHELD);
+                }
+            }
         }
     }
 

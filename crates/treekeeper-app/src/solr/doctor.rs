@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_core::report::findings::Finding;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::solr::{NodeLimit, Nodes, Probe, QUERY_DENIED, core_status};
+use treekeeper_sync::solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 
 use super::client::Solr;
 use crate::http::Address;
@@ -24,14 +24,14 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
         let node = match SolrNode::fetch(solr, url).await {
             Ok(node) => node,
             Err(why) => {
-                let fix = if why.contains("with 403") {
+                let fix = if why.kind == SolrErrorKind::Forbidden {
                     "grant the user core-admin-read, core-admin-edit, collection-admin-read, \
                      collection-admin-edit and config-read; with the Solr operator's security.json, assign \
                      the roles `k8s` and `admin`"
                 } else {
                     "check that the node is running and that `url` and the login in [solr] are correct"
                 };
-                findings.push(Finding::fail(SUBJECT, why, fix));
+                findings.push(Finding::fail(SUBJECT, why.to_string(), fix));
                 continue;
             }
         };
@@ -163,7 +163,11 @@ async fn query_finding(solr: &Solr, url: &Address, collection: Option<String>) -
         collection: collection?,
         handler: "/select".to_owned(),
     };
-    let is_denied = probe.is_plain() && probe.send(solr, url).await.is_err_and(|why| why == QUERY_DENIED);
+    let is_denied = probe.is_plain()
+        && probe
+            .send(solr, url)
+            .await
+            .is_err_and(|why| why.kind == SolrErrorKind::Forbidden);
     is_denied.then(|| {
         Finding::warning(
             SUBJECT,
@@ -189,17 +193,16 @@ struct SolrNode {
 }
 
 impl SolrNode {
-    async fn fetch(solr: &Solr, url: &Address) -> Result<SolrNode, String> {
-        let of_node = |why| format!("{url} {why}");
+    async fn fetch(solr: &Solr, url: &Address) -> Result<SolrNode, SolrError> {
         let failed = core_status(solr, url, REQUEST_MAX).await?;
         let collections = solr
             .get(url, "/admin/collections", &[("action", "LIST")], REQUEST_MAX)
             .await?;
         let listing = collections
             .body()
-            .map_err(|why| format!("the Collections API of {url} {why}"))?;
+            .map_err(|error| error.of(format!("the Collections API of {url}")))?;
         let response = solr.get(url, "/admin/info/system", &[], REQUEST_MAX).await?;
-        let system = response.body().map_err(of_node)?;
+        let system = response.body().map_err(|error| error.of(url))?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();
         Ok(SolrNode {
             collection: listing["collections"][0].as_str().map(str::to_owned),

@@ -11,7 +11,7 @@ use treekeeper_model::ZnodePath;
 use treekeeper_model::follow_up::Reload;
 
 use super::cloud::SolrCloud;
-use super::judge::Evidence;
+use super::error::{SolrError, SolrMessage};
 use super::response::Response;
 
 /// The timeout of the request that is sent under the cluster lock.
@@ -63,7 +63,7 @@ pub trait Configsets {
     /// Reads the live nodes and at least this collection again; `None` if that fails.
     async fn cloud_of(&self, configset: &ZnodePath, collection: &str) -> Option<SolrCloud>;
     /// Masks the secrets in Solr's errors: a parser's message can quote a file of the configset.
-    async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>);
+    async fn mask(&self, configset: &ZnodePath, messages: Vec<&mut SolrMessage>);
     /// Returns whether a commit that passes in this cluster is promoted.
     fn are_promoted(&self) -> bool;
 
@@ -82,7 +82,7 @@ pub enum Unanswered {
 }
 
 /// The cores that each responding node cannot load.
-pub(super) type FailedCores<'a, N> = Vec<(&'a <N as Nodes>::Url, BTreeMap<String, String>)>;
+pub(super) type FailedCores<'a, N> = Vec<(&'a <N as Nodes>::Url, BTreeMap<String, SolrMessage>)>;
 
 /// Returns the nodes that respond before a write, and the cores that fail to load on them.
 pub(super) async fn failed_before<N: Nodes>(solr: &N) -> (Vec<&N::Url>, BTreeSet<String>) {
@@ -105,10 +105,10 @@ pub async fn core_status<N: Nodes>(
     solr: &N,
     node: &N::Url,
     deadline: Duration,
-) -> Result<BTreeMap<String, String>, String> {
+) -> Result<BTreeMap<String, SolrMessage>, SolrError> {
     let parameters = [("action", "STATUS"), ("indexInfo", "false")];
     let response = solr.get(node, CORES, &parameters, deadline).await?;
-    response.failed_cores().map_err(|why| format!("{node} {why}"))
+    response.failed_cores().map_err(|error| error.of(node))
 }
 
 /// Returns the failed cores of the nodes that respond, and why the others do not.
@@ -127,7 +127,7 @@ pub(super) async fn failed_cores<'a, N: Nodes>(
     for (node, response) in join_all(requests).await {
         match response {
             Ok(cores) => failed.push((node, cores)),
-            Err(why) => silent.push(why),
+            Err(error) => silent.push(error.to_string()),
         }
     }
     (failed, silent)
@@ -138,5 +138,11 @@ impl From<Unanswered> for String {
         match unanswered {
             Unanswered::Late(why) | Unanswered::Failed(why) => why,
         }
+    }
+}
+
+impl From<Unanswered> for SolrError {
+    fn from(unanswered: Unanswered) -> SolrError {
+        String::from(unanswered).into()
     }
 }

@@ -6,26 +6,8 @@ use treekeeper_model::follow_up::{Reload, StepResult};
 use treekeeper_model::{NAMED_DETAILED_MAX, listed, printable};
 
 use super::cloud::{Collection, Replica};
-use super::response::{Reloaded, before_quotation};
-
-/// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.
-pub(super) const LOAD_FAILED: [&str; 2] = ["Unable to reload core", "Error handling 'reload' action"];
-
-/// Causes that are in the machine or the network, and not in the configuration.
-const NOT_CONFIGURATION: [&str; 12] = [
-    "ConnectionLoss",
-    "Session expired",
-    "SessionExpired",
-    "OutOfMemory",
-    "Java heap space",
-    "No space left",
-    "Too many open files",
-    "Lock held by",
-    "is already locked",
-    "already closed",
-    "has been shutdown",
-    "TimeoutException",
-];
+use super::error::{SolrError, SolrMessage};
+use super::response::Reloaded;
 
 /// Everything that is known about the reload of a collection.
 #[derive(Clone, Debug)]
@@ -36,15 +18,15 @@ pub struct Evidence<'a> {
     /// Whether a collection of the configset was down before the write.
     pub was_down: bool,
     /// The result of its RELOAD, or why there is none.
-    pub reloaded: Result<Reloaded, String>,
+    pub reloaded: Result<Reloaded, SolrError>,
     /// The cores that the configured nodes still cannot load, each with the cause.
-    pub failed: BTreeMap<String, String>,
+    pub failed: BTreeMap<String, SolrMessage>,
     /// The cores that have loaded when they were reloaded one by one.
     pub revived: BTreeSet<String>,
     /// Whether each core needed its own request, which only a configured node can take.
     pub is_core_by_core: bool,
     /// A phrase for each search handler that no longer answers, with Solr's error.
-    pub broken_handlers: BTreeMap<String, String>,
+    pub broken_handlers: BTreeMap<String, SolrMessage>,
     /// The handlers that fail without proof against the commit, each with a predicate that is safe to print.
     pub doubted_handlers: BTreeMap<String, String>,
     /// The warning about a handler that fails until the collection is reindexed; safe to print.
@@ -95,49 +77,17 @@ impl Evidence<'_> {
             .collect()
     }
 
-    /// Returns whether Solr has reported an error.
-    pub fn has_messages(&self) -> bool {
-        !self.failed.is_empty()
-            || !self.broken_handlers.is_empty()
-            || !self.reloaded.as_ref().is_ok_and(|it| it.failed.is_empty())
-    }
-
     /// Returns the errors that Solr has reported, which can quote the files of the configset.
-    pub fn messages(&mut self) -> Vec<&mut String> {
+    pub fn messages(&mut self) -> Vec<&mut SolrMessage> {
         let of_reload: Vec<_> = match &mut self.reloaded {
             Ok(reloaded) => reloaded.failed.values_mut().collect(),
-            Err(why) => vec![why],
+            Err(error) => Vec::from_iter(&mut error.message),
         };
         self.failed
             .values_mut()
             .chain(self.broken_handlers.values_mut())
             .chain(of_reload)
             .collect()
-    }
-
-    /// Passes Solr's errors to `withhold`, and replaces them by `notice` and the fixed words that decide the verdict.
-    pub fn withhold_messages(&mut self, notice: &str, withhold: impl Fn(&str)) {
-        let replace = |message: &mut String, deciding: &[&str]| {
-            withhold(message);
-            let words = deciding.iter().find(|words| message.contains(**words));
-            *message = words.map_or(notice.to_owned(), |words| format!("{words}; {notice}"));
-        };
-        for message in self.failed.values_mut().chain(self.broken_handlers.values_mut()) {
-            replace(message, &NOT_CONFIGURATION);
-        }
-        match &mut self.reloaded {
-            Ok(reloaded) => {
-                for message in reloaded.failed.values_mut() {
-                    replace(message, &LOAD_FAILED);
-                }
-            }
-            Err(why) => {
-                if let Some(own) = before_quotation(why) {
-                    withhold(why);
-                    *why = format!("{own}; {notice}");
-                }
-            }
-        }
     }
 
     /// Returns whether a core belongs to the collection.
@@ -204,7 +154,7 @@ impl Evidence<'_> {
                 .failures()
                 .find(|result| matches!(result, StepResult::Refused(_)));
             return Judgement {
-                result: Some(refusal.unwrap_or_else(|| StepResult::NoVerdict(why.clone()))),
+                result: Some(refusal.unwrap_or_else(|| StepResult::NoVerdict(why.to_string()))),
                 warnings: Vec::new(),
             };
         }
@@ -304,7 +254,7 @@ impl Evidence<'_> {
         let of_handlers = self.broken_handlers.iter().map(move |(handler, cause)| {
             let reason = format!("Solr reloaded {name}, but {handler}: {cause}");
             // The commit is not to blame for a fault of the machine or the network.
-            if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) {
+            if cause.is_machine_fault() {
                 StepResult::NoVerdict(reason)
             } else {
                 StepResult::Refused(reason)
@@ -319,7 +269,7 @@ impl Evidence<'_> {
     }
 
     /// Judges a core that cannot be loaded; `None` if it was dead before and another replica has loaded the same files.
-    fn judge_core(&self, core: &str, cause: &str) -> Option<StepResult> {
+    fn judge_core(&self, core: &str, cause: &SolrMessage) -> Option<StepResult> {
         let name = printable(&self.collection.name);
         let replicas = &self.collection.replicas;
         let had_failed = self.failed_before.contains(core);
@@ -333,7 +283,7 @@ impl Evidence<'_> {
                 "the collection {name} was broken before this change and is still broken: {cause}"
             )))
         } else if (is_down && (self.was_down || replicas.iter().any(Replica::is_active)))
-            || NOT_CONFIGURATION.iter().any(|words| cause.contains(words))
+            || cause.is_machine_fault()
         {
             Some(StepResult::NoVerdict(format!(
                 "Solr could not reload {name}: {cause}"
@@ -346,10 +296,10 @@ impl Evidence<'_> {
     }
 
     /// Judges a failure in the RELOAD's result; `None` if the result of a core explains it.
-    fn judge_key(&self, key: &str, message: &str) -> Option<StepResult> {
+    fn judge_key(&self, key: &str, message: &SolrMessage) -> Option<StepResult> {
         let Collection { name, replicas, .. } = &self.collection;
         let failure = format!("{} on {}: {message}", printable(name), printable(key));
-        if !LOAD_FAILED.iter().any(|words| message.contains(words)) {
+        if !message.is_load_failure() {
             return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
         }
 

@@ -12,12 +12,13 @@ use treekeeper_model::{NAMED_REVIEW_MAX, listed, printable};
 
 use super::api::{Nodes, failed_before};
 use super::cloud::Collection;
+use super::error::{SolrError, SolrErrorKind};
 use super::handlers::{DICTIONARY_PARAMETERS, PING};
 use super::judge::Evidence;
 use super::response::Response;
 
 /// The error of a query that the login may not send.
-pub const QUERY_DENIED: &str = "the login lacks the permission `read`";
+const QUERY_DENIED: &str = "the login lacks the permission `read`";
 /// A term that is unlikely to match, and that a numeric default field accepts too.
 const TERM: &str = "2147480917";
 /// How long one query may take, and after how long no more are sent under the cluster lock.
@@ -58,9 +59,9 @@ const NEEDS_PARAMETER: [&str; 3] = [
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Untried {
     #[error("{0}")]
-    Silent(String),
+    Silent(SolrError),
     #[error("the query failed, and then {0}")]
-    AfterFailure(String),
+    AfterFailure(SolrError),
 }
 
 /// One handler of one collection.
@@ -102,7 +103,7 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     let tried = probes.into_iter().map(async |probe| {
         let response = match nodes.first() {
             Some(node) if solr.now().saturating_sub(began) < QUERY_MAX => probe.send(solr, node).await,
-            _ => Err("Solr did not respond in time".to_owned()),
+            _ => Err("Solr did not respond in time".to_owned().into()),
         };
         (probe, response)
     });
@@ -117,9 +118,9 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
             // The handler needs more parameters, or is broken already.
             Ok(_) => baseline.skipped.push(probe),
             Err(why) => {
-                baseline.notes.insert(probe.skipped(&why));
+                baseline.notes.insert(probe.skipped(&why.summary));
                 // Try the handler after the reload instead, unless the login may not send queries at all.
-                if why == QUERY_DENIED {
+                if why.kind == SolrErrorKind::Forbidden {
                     baseline.skipped.push(probe);
                 } else {
                     baseline.untried.push(probe);
@@ -250,7 +251,7 @@ impl Probe {
     ///
     /// # Errors
     /// Returns why there is no such response; safe to print.
-    pub async fn send<N: Nodes>(&self, solr: &N, node: &N::Url) -> Result<Response, String> {
+    pub async fn send<N: Nodes>(&self, solr: &N, node: &N::Url) -> Result<Response, SolrError> {
         if self.handler.ends_with(PING) {
             return self.query(solr, node, &[("action", "ping")]).await;
         }
@@ -268,7 +269,7 @@ impl Probe {
         solr: &N,
         node: &N::Url,
         parameters: &[(&str, &str)],
-    ) -> Result<Response, String> {
+    ) -> Result<Response, SolrError> {
         let mut parameters = parameters.to_vec();
         // One core suffices, and a shard that is down must not fail the commit.
         parameters.push(("distrib", "false"));
@@ -283,8 +284,8 @@ impl Probe {
             .await?;
         match response.status() {
             200 | 400 | 404 | 500 if !response.is_timeout() => Ok(response),
-            401 | 403 => Err(QUERY_DENIED.to_owned()),
-            status => Err(format!("{node} responded with {status}")),
+            401 | 403 => Err(SolrError::new(SolrErrorKind::Forbidden, QUERY_DENIED)),
+            status => Err(format!("{node} responded with {status}").into()),
         }
     }
 
@@ -305,7 +306,9 @@ impl Probe {
                 break;
             }
             if NOT_BUILT.iter().any(|words| response.mentions(words)) {
-                return Err(Untried::Silent("a suggester has not been built yet".to_owned()));
+                return Err(Untried::Silent(
+                    "a suggester has not been built yet".to_owned().into(),
+                ));
             }
             solr.sleep(RETRY_PAUSE).await;
             nodes.rotate_left(1);
@@ -323,8 +326,8 @@ impl Probe {
         solr: &N,
         nodes: &[&N::Url],
         targets: &[String],
-    ) -> Result<Response, String> {
-        let mut last = Err("no replica has loaded the files".to_owned());
+    ) -> Result<Response, SolrError> {
+        let mut last = Err("no replica has loaded the files".to_owned().into());
         let probes = targets.iter().map(|target| Probe {
             collection: target.clone(),
             handler: self.handler.clone(),

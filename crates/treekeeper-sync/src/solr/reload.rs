@@ -79,8 +79,9 @@ async fn attempt(
     };
     for (evidence, configset) in evidence.iter_mut().zip(&owners) {
         // Solr's errors can quote a file of the configset, including its secrets.
-        if evidence.has_messages() {
-            configsets.mask(configset, evidence).await;
+        let messages = evidence.messages();
+        if !messages.is_empty() {
+            configsets.mask(configset, messages).await;
         }
     }
 

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use treekeeper_model::printable;
 
+use super::error::{SolrError, SolrErrorKind, SolrMessage};
+
 /// Characters of a cause that are kept. Solr appends long lists, such as that of all token filters.
 const CAUSE_MAX: usize = 240;
 
@@ -21,22 +23,14 @@ pub struct Response {
 pub struct Reloaded {
     pub succeeded: BTreeSet<String>,
     /// The message of each node that failed.
-    pub failed: BTreeMap<String, String>,
+    pub failed: BTreeMap<String, SolrMessage>,
 }
 
 /// The state of an asynchronous request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Running,
-    Ended(Result<Reloaded, String>),
-}
-
-/// Returns the start of a reason from [`Response::body`] or [`Response::reloaded`], if the rest quotes Solr.
-pub(super) fn before_quotation(reason: &str) -> Option<&str> {
-    let starts = ["responded with ", "reports:"].map(|words| reason.find(words));
-    let from = starts.into_iter().flatten().min()?;
-    let own = &reason[..from + reason[from..].find(':')?];
-    (!own.ends_with(" 401") && !own.ends_with(" 403")).then_some(own)
+    Ended(Result<Reloaded, SolrError>),
 }
 
 impl Response {
@@ -49,22 +43,24 @@ impl Response {
     /// Returns the body of a successful response of Solr.
     ///
     /// # Errors
-    /// Returns why the response is not a success, as the end of a sentence about the server; safe to print.
-    pub fn body(&self) -> Result<&Value, String> {
+    /// Returns why the response is not a success, as the end of a sentence about the server.
+    pub fn body(&self) -> Result<&Value, SolrError> {
         let status = self.status;
         let message = self.body["error"]["msg"].as_str();
+        let responded = format!("responded with {status}");
         Err(match (status, message) {
             (200, None) if self.body["responseHeader"]["status"] == 0 => return Ok(&self.body),
-            (401, _) => "responded with 401: check `credentials` or `token` in [solr]".to_owned(),
-            (403, _) => "responded with 403: the user is missing a permission in security.json".to_owned(),
-            (_, Some(message)) => format!("responded with {status}: {}", one_line(message)),
+            (401, _) => format!("{responded}: check `credentials` or `token` in [solr]").into(),
+            (403, _) => SolrError::new(
+                SolrErrorKind::Forbidden,
+                format!("{responded}: the user is missing a permission in security.json"),
+            ),
+            (_, Some(message)) => SolrError::quoting(responded, one_line(message)),
             (200 | 404, None) => {
-                format!(
-                    "responded with {status}, but the response is not from Solr; a Solr URL usually ends in \
-                     /solr"
-                )
+                format!("{responded}, but the response is not from Solr; a Solr URL usually ends in /solr")
+                    .into()
             }
-            (_, None) => format!("responded with {status}"),
+            (_, None) => responded.into(),
         })
     }
 
@@ -79,8 +75,8 @@ impl Response {
         self.body["response"]["numFound"].as_u64().or_else(grouped)
     }
 
-    /// Returns the message of an error; safe to print.
-    pub fn error_message(&self) -> String {
+    /// Returns the message of an error.
+    pub fn error_message(&self) -> SolrMessage {
         one_line(self.body["error"]["msg"].as_str().unwrap_or("see Solr's log"))
     }
 
@@ -95,7 +91,9 @@ impl Response {
         let cause = failure["response"]
             .as_str()
             .and_then(|text| text.split_once("Caused by: "));
-        let cause = cause.map_or_else(|| message(failure), |(_, cause)| one_line(cause));
+        let cause = cause
+            .map_or_else(|| message(failure), |(_, cause)| one_line(cause))
+            .text;
         // Solr sends only the innermost message, which for a ClassNotFoundException is the bare name.
         let is_class =
             cause.contains('.') && cause.chars().all(|it| it.is_alphanumeric() || "._$".contains(it));
@@ -123,9 +121,11 @@ impl Response {
     ///
     /// # Errors
     /// See [`Response::body`].
-    pub fn failed_cores(&self) -> Result<BTreeMap<String, String>, String> {
+    pub fn failed_cores(&self) -> Result<BTreeMap<String, SolrMessage>, SolrError> {
         let failures = self.body()?["initFailures"].as_object();
-        let failures = failures.ok_or("responded without initFailures")?.iter();
+        let failures = failures
+            .ok_or("responded without initFailures".to_owned())?
+            .iter();
         Ok(failures
             .map(|(core, error)| (core.clone(), message(error)))
             .collect())
@@ -135,14 +135,14 @@ impl Response {
     ///
     /// # Errors
     /// See [`Response::body`]; an error of the overseer.
-    pub fn reloaded(&self) -> Result<Reloaded, String> {
+    pub fn reloaded(&self) -> Result<Reloaded, SolrError> {
         let body = self.body()?;
         if let Some(exception) = body.get("exception") {
-            return Err(format!("reports: {}", message(&exception["msg"])));
+            return Err(SolrError::quoting("reports", message(&exception["msg"])));
         }
         let entries = |name: &str| body[name].as_object().into_iter().flatten();
         let failed = entries("failure").map(|(node, error)| (node.clone(), message(error)));
-        let mut failed: BTreeMap<String, String> = failed.collect();
+        let mut failed: BTreeMap<String, SolrMessage> = failed.collect();
         if let Some(other) = body.get("failure").filter(|it| !it.is_object()) {
             failed.insert(String::new(), message(other));
         }
@@ -158,23 +158,25 @@ impl Response {
     ///
     /// # Errors
     /// See [`Response::body`].
-    pub fn request(&self) -> Result<Request, String> {
+    pub fn request(&self) -> Result<Request, SolrError> {
         Ok(match self.body()?["status"]["state"].as_str() {
             Some("submitted" | "running") => Request::Running,
             Some("completed") => Request::Ended(self.reloaded()),
             Some("failed") => Request::Ended(self.reloaded().and_then(|reloaded| {
                 if reloaded.failed.is_empty() {
-                    return Err("reports that the reload failed, without a reason".to_owned());
+                    return Err("reports that the reload failed, without a reason"
+                        .to_owned()
+                        .into());
                 }
                 Ok(reloaded)
             })),
-            _ => Request::Ended(Err("has no record of the reload request".to_owned())),
+            _ => Request::Ended(Err("has no record of the reload request".to_owned().into())),
         })
     }
 
     /// Returns the root cause in the stack trace of an error. Of nested messages it takes the outermost that quotes the
     /// innermost, since that one names the file or the field type.
-    pub fn root_cause(&self) -> Option<String> {
+    pub fn root_cause(&self) -> Option<SolrMessage> {
         let error = &self.body["error"];
         let mut causes: Vec<&str> = match error["trace"].as_str() {
             Some(trace) => trace
@@ -193,7 +195,7 @@ impl Response {
 }
 
 /// Returns the message in a text, or in the object of an asynchronous request.
-fn message(error: &Value) -> String {
+fn message(error: &Value) -> SolrMessage {
     let inner = [error, &error["response"], &error["Response"]];
     let text = inner.into_iter().find_map(Value::as_str);
     text.map_or_else(|| one_line(&error.to_string()), one_line)
@@ -212,7 +214,7 @@ fn without_classes(mut message: &str) -> &str {
 }
 
 /// Returns the first line of a message, without the words that every such message has; safe to print.
-fn one_line(message: &str) -> String {
+fn one_line(message: &str) -> SolrMessage {
     const WRAPPERS: [&str; 4] = [
         "Error from server at ",
         "Could not load conf for core ",
@@ -233,5 +235,5 @@ fn one_line(message: &str) -> String {
     if line.chars().count() > CAUSE_MAX {
         shown.push_str("...");
     }
-    shown
+    SolrMessage::new(shown)
 }

@@ -11,7 +11,8 @@ use treekeeper_model::printable;
 
 use super::api::{COLLECTIONS, CORES, Configsets, FailedCores, Nodes, REQUEST_MAX, Unanswered, failed_cores};
 use super::cloud::Collection;
-use super::judge::{Evidence, LOAD_FAILED};
+use super::error::SolrError;
+use super::judge::Evidence;
 use super::response::{Reloaded, Request};
 
 /// How long a synchronous reload is awaited. It is tried first because Solr checks an asynchronous one only once a
@@ -124,7 +125,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
         has_left
     }
 
-    async fn reload(&self, owed: &Reload, evidence: &mut Evidence<'_>) -> Result<(), String> {
+    async fn reload(&self, owed: &Reload, evidence: &mut Evidence<'_>) -> Result<(), SolrError> {
         self.refresh(owed, &mut evidence.collection).await;
         if evidence.collection.is_read_only {
             return Ok(());
@@ -141,7 +142,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
     }
 
     /// Reloads a collection through the first node that takes the request; `None` if that takes too long.
-    async fn reload_synchronously(&self, collection: &Collection) -> Result<Option<Reloaded>, String> {
+    async fn reload_synchronously(&self, collection: &Collection) -> Result<Option<Reloaded>, SolrError> {
         if self.is_slow.get() || collection.replicas.len() > SYNCHRONOUS_REPLICAS_MAX {
             return Ok(None);
         }
@@ -159,10 +160,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
                 .await
             {
                 Ok(response) if !response.is_timeout() => {
-                    return response
-                        .reloaded()
-                        .map(Some)
-                        .map_err(|why| format!("{node} {why}"));
+                    return response.reloaded().map(Some).map_err(|error| error.of(node));
                 }
                 Err(Unanswered::Failed(why)) => last_error = why,
                 Ok(_) | Err(Unanswered::Late(_)) => {
@@ -176,11 +174,11 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
                 }
             }
         }
-        Err(last_error)
+        Err(last_error.into())
     }
 
     /// Reloads a large or slow collection asynchronously, or core by core if a node that is gone may hold it up.
-    async fn reload_slowly(&self, owed: &Reload, evidence: &mut Evidence<'_>) -> Result<(), String> {
+    async fn reload_slowly(&self, owed: &Reload, evidence: &mut Evidence<'_>) -> Result<(), SolrError> {
         let has_left = self.refresh(owed, &mut evidence.collection).await;
         if evidence
             .collection
@@ -209,20 +207,20 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
     }
 
     /// Submits an asynchronous RELOAD, and returns its id.
-    async fn submit(&self, name: &str) -> Result<String, String> {
+    async fn submit(&self, name: &str) -> Result<String, SolrError> {
         let mut last_error = String::new();
         for node in self.nodes() {
             let id = format!("treekeeper-{}", self.solr.unique_id());
             let parameters = [("action", "RELOAD"), ("name", name), ("async", &id)];
             match self.solr.get(node, COLLECTIONS, &parameters, REQUEST_MAX).await {
                 Ok(response) => {
-                    response.body().map_err(|why| format!("{node} {why}"))?;
+                    response.body().map_err(|error| error.of(node))?;
                     return Ok(id);
                 }
                 Err(unanswered) => last_error = unanswered.into(),
             }
         }
-        Err(last_error)
+        Err(last_error.into())
     }
 
     /// Waits for an asynchronous request, whose state every node knows; `None` if a node of the collection leaves.
@@ -231,7 +229,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
         id: &str,
         owed: &Reload,
         collection: &mut Collection,
-    ) -> Result<Option<Reloaded>, String> {
+    ) -> Result<Option<Reloaded>, SolrError> {
         let solr = self.solr;
         let nodes = self.nodes();
         let deadline = solr.now() + solr.timeout();
@@ -252,9 +250,9 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
             let response = solr
                 .get(node, COLLECTIONS, &about("REQUESTSTATUS"), REQUEST_MAX)
                 .await;
-            let of_node = |why| format!("{node} {why}");
+            let of_node = |error: SolrError| error.of(node);
             match response
-                .map_err(String::from)
+                .map_err(SolrError::from)
                 .and_then(|response| response.request().map_err(of_node))
             {
                 Ok(Request::Running) => {}
@@ -275,7 +273,8 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
         Err(format!(
             "the reload of {name} timed out after {seconds} s{}",
             self.suspects()
-        ))
+        )
+        .into())
     }
 
     /// Returns the end of a sentence about a slow reload, which names the nodes that do not respond.
@@ -284,7 +283,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
     }
 
     /// Reloads the active cores that have neither loaded nor refused the files.
-    async fn reload_each_core(&self, evidence: &mut Evidence<'_>) -> Result<(), String> {
+    async fn reload_each_core(&self, evidence: &mut Evidence<'_>) -> Result<(), SolrError> {
         let nodes = self.nodes();
         evidence.is_core_by_core = true;
         for core in evidence.unreached() {
@@ -299,10 +298,15 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
                     Ok(_) => drop(evidence.revived.insert(core)),
                     Err(_) if response.lacks_core() => continue,
                     // A core that cannot load is evidence for the verdict; any other error leaves it open.
-                    Err(why) if LOAD_FAILED.iter().any(|words| why.contains(words)) => {
-                        evidence.failed.insert(core, response.root_cause().unwrap_or(why));
+                    Err(SolrError {
+                        message: Some(message),
+                        ..
+                    }) if message.is_load_failure() => {
+                        evidence
+                            .failed
+                            .insert(core, response.root_cause().unwrap_or(message));
                     }
-                    Err(why) => return Err(format!("{node} {why}")),
+                    Err(error) => return Err(error.of(node)),
                 }
                 break;
             }
@@ -339,7 +343,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
                     all[owner].revived.insert(core);
                 }
                 Ok(response) if response.is_timeout() => {
-                    all[owner].reloaded = Err(format!("the reload of {core} timed out"))
+                    all[owner].reloaded = Err(format!("the reload of {core} timed out").into())
                 }
                 Ok(response) => {
                     let cause = response.root_cause().unwrap_or(error);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use insta::assert_snapshot;
 
 use super::cloud::{Collection, Replica};
-use super::judge::Judgement;
+use super::judge::{Evidence, Judgement};
 use super::response::Request;
 use super::*;
 
@@ -52,7 +52,7 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         failed_before: &BTreeSet::from_iter(was_broken.then(|| CORE.to_owned())),
         was_down: false,
         reloaded: response.reloaded(),
-        failed: BTreeMap::from_iter(cause.map(|cause| (CORE.to_owned(), cause.to_owned()))),
+        failed: BTreeMap::from_iter(cause.map(|cause| (CORE.to_owned(), SolrMessage::new(cause.to_owned())))),
         revived: BTreeSet::new(),
     };
     let Judgement { result, warnings } = evidence.judge();

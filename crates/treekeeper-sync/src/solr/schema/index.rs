@@ -11,7 +11,6 @@ use treekeeper_model::{Revision, printable};
 use super::form::Form;
 use crate::solr::api::{COLLECTIONS, Nodes};
 use crate::solr::large_files::{NodeLimit, read_limits};
-use crate::solr::response::before_quotation;
 
 /// How long one request may take if its answer can block the sync.
 const REQUEST_MAX: Duration = Duration::from_secs(30);
@@ -94,7 +93,7 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
                         break;
                     }
                     // The error of a failed core can quote a secret of its configset.
-                    Err(why) => failure = format!("{node} {}", before_quotation(&why).unwrap_or(&why)),
+                    Err(error) => failure = error.of(node).summary,
                 },
                 // A node that does not answer is not asked about the remaining collections.
                 Err(unanswered) => {

@@ -316,6 +316,7 @@ fn unpin_lets_syncs_follow_the_branch_again() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    warning: this commit reintroduces the change to /a/old from <first short>..<second short>, which was rolled back
     ~ /a
     + /a/new
     - /a/old

@@ -95,6 +95,10 @@ impl Solr {
     fn load(&self, node: usize) -> bool {
         let harmful = self.world.with_checker(|checker| checker.harmful());
         let is_refused = harmful.contains(&(SOLR_FILE.to_owned(), Harm::Refused));
+        if is_refused {
+            self.world
+                .with_checker(|checker| checker.note_complaint(SOLR_FILE));
+        }
         self.nodes.borrow_mut()[node].has_failed = is_refused;
         if is_refused {
             self.world.count("solr: refused");

@@ -33,7 +33,12 @@ impl Facts {
 
         for other in self.members_of(stage) {
             let verdict = other.verdict(commit).filter(|verdict| verdict.is_rejected());
-            if verdict.is_some() && other.current() != Some(commit) {
+            let is_latest = other
+                .health
+                .ledger
+                .latest()
+                .is_some_and(|latest| latest.commit == *commit);
+            if verdict.is_some() && is_latest && other.current() != Some(commit) {
                 scope.redeployed.push(other.name.clone());
             }
             if other.name == member.name {

@@ -313,8 +313,11 @@ impl Machine for Host<'_> {
             }
             Some(hardware) => {
                 let harmful = world.with_checker(|checker| checker.harmful());
-                let is_undeployable = harmful.iter().any(|(_, harm)| *harm == Harm::Undeployable);
-                let fails = hardware == Hardware::Broken || is_undeployable;
+                let undeployable = harmful.iter().find(|(_, harm)| *harm == Harm::Undeployable);
+                if let (Some((path, _)), Hardware::Healthy) = (undeployable, hardware) {
+                    world.with_checker(|checker| checker.note_complaint(path));
+                }
+                let fails = hardware == Hardware::Broken || undeployable.is_some();
                 if fails {
                     self.scene
                         .machines

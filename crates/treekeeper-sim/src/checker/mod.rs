@@ -115,6 +115,8 @@ pub struct Checker {
     sessions: BTreeMap<i64, (Who, Moment)>,
     /// Versions that could not be deployed on some host.
     failed: Vec<Value>,
+    /// The numbers of the bad values that the application, Solr or a healthy host has complained of.
+    complaints: BTreeSet<u64>,
     rollouts: rollout::Rollouts,
     records: Vec<Record>,
     data: DataRules,
@@ -166,6 +168,7 @@ impl Checker {
             mirror: Mirror::default(),
             sessions: BTreeMap::new(),
             failed: Vec::new(),
+            complaints: BTreeSet::new(),
             rollouts: rollout::Rollouts::default(),
             records: Vec::new(),
             data: DataRules::default(),

@@ -439,6 +439,17 @@ impl Checker {
         }
     }
 
+    /// Notes that the bad value in a znode has made a check, a reload or a deploy fail.
+    pub fn note_complaint(&mut self, path: &str) {
+        let value = self.mirror.properties(path).and_then(Planted::among);
+        self.complaints.extend(value.map(|value| value.number));
+    }
+
+    /// Returns whether a bad value has made anything fail in this cluster.
+    pub fn has_complaint(&self, number: u64) -> bool {
+        self.complaints.contains(&number)
+    }
+
     /// Returns the bad values that harm the cluster's application now, each with its znode.
     pub fn harmful(&self) -> Vec<(String, Harm)> {
         let stage = self

@@ -193,6 +193,7 @@ impl Service {
             .into_iter()
             // Only Solr refuses its own file.
             .find(|(path, harm)| harms.contains(harm) && (path != SOLR_FILE || *harm != Harm::Refused))
+            .inspect(|(path, _)| world.with_checker(|checker| checker.note_complaint(path)))
             .map(|(path, _)| format!("{path} is bad"))
     }
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
-use treekeeper_core::promotion::{Cause, LedgerChange, Verdict, VerdictState, Wait};
+use treekeeper_core::promotion::{Cause, LedgerChange, VerdictState, Wait};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::status::{ClusterCondition, ClusterStatus, Condition, Kind};
-use treekeeper_model::Revision;
-use treekeeper_model::cluster::{Drained, RosterEntry};
+use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
+use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::action::{
     Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
     SyncBody,
@@ -43,8 +43,6 @@ pub(super) struct OnCall {
     pub fleet: Rc<Fleet>,
     /// The clusters and the numbers of the bad values that have failed in them.
     failed: BTreeSet<(usize, u64)>,
-    /// Those that have failed a health check, which no fault of a host explains.
-    unhealthy: BTreeSet<(usize, u64)>,
     /// The commits that have failed in any cluster, and are therefore suspect in the others.
     suspects: BTreeSet<Revision>,
     /// By cluster: the last commit with which it was `ok`, unless an operator or a restore has gone back since.
@@ -57,7 +55,6 @@ impl OnCall {
         OnCall {
             fleet,
             failed: BTreeSet::new(),
-            unhealthy: BTreeSet::new(),
             suspects: BTreeSet::new(),
             proven: BTreeMap::new(),
         }
@@ -68,7 +65,7 @@ impl OnCall {
     }
 
     pub(super) fn status(&self, cluster: usize) -> ClusterStatus {
-        let mut status = self.scene(0).daemons.statuses.borrow()[&cluster].clone();
+        let status = self.scene(0).daemons.statuses.borrow()[&cluster].clone();
         match self.scene(0).setting.bug {
             Some(Bug::CommitBlamedForHost) => status.amended(|known| {
                 if let Some((reading, _)) = &mut known.cluster
@@ -77,13 +74,15 @@ impl OnCall {
                     failure.blame = Blame::Commit;
                 }
             }),
-            Some(Bug::HostsBlamedForCommit) => {
-                if status.has(Kind::RolledBack) && status.verdict().is_some_and(Verdict::has_failed_on_hosts)
+            Some(Bug::HostsBlamedForCommit) => status.amended(|known| {
+                if let Some((reading, _)) = &mut known.cluster
+                    && let Observed::Known(StateNode::Present(state, _)) =
+                        &mut Arc::make_mut(&mut reading.observation).cluster.state
+                    && let Some(undone) = &mut state.undone
                 {
-                    status.conditions.push(Condition::HostsAtFault);
+                    undone.have_hosts_failed_again = true;
                 }
-                status
-            }
+            }),
             _ => status,
         }
     }
@@ -140,13 +139,6 @@ impl OnCall {
                 self.suspects.insert(verdict.commit.clone());
                 for value in self.bad_values(verdict.commit.as_str()) {
                     self.failed.insert((cluster, value));
-                    if !verdict
-                        .reason
-                        .as_ref()
-                        .is_some_and(|reason| reason.starts_with("host "))
-                    {
-                        self.unhealthy.insert((cluster, value));
-                    }
                 }
             }
         }
@@ -354,6 +346,13 @@ impl OnCall {
                 }
                 // The simulated repository has no merges, so the operator accepts a force push.
                 (StepKind::Decide, None) if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
+                    let goes_back = |proven: &Revision| {
+                        let ancestry =
+                            |target: &Revision| scene.repository.ancestry(target.as_str(), proven.as_str());
+                        status.target().map(ancestry) == Some(Ancestry::Ancestor)
+                    };
+                    self.proven
+                        .retain(|other, proven| *other != cluster || !goes_back(proven));
                     let overrides = Overrides {
                         allow_rewind: true,
                         ..Overrides::default()
@@ -396,19 +395,19 @@ impl OnCall {
         }
     }
 
-    /// N3: a retry lifts the failures of a commit, which only the machines that the story has broken can excuse.
+    /// N3: a retry in `cluster` lifts the failures of a commit in its whole stage. Only the machines that the story has
+    /// broken can excuse a failure, or elsewhere a value that has done no harm there.
     fn check_retry(&mut self, cluster: usize, commit: &str) {
-        let is_excused = self.scene(cluster).machines.are_at_fault_for(commit);
-        let is_live = self
-            .scene(cluster)
-            .world
-            .with_checker(|checker| checker.is_at(commit));
-        for value in self.bad_values(commit) {
-            let value = (cluster, value);
-            if is_excused && !self.unhealthy.contains(&value) {
-                self.failed.remove(&value);
-            } else if self.failed.contains(&value) && !is_live {
-                self.blame("N3", cluster, "the retry deploys a failed value");
+        for member in self.stage_of(cluster) {
+            let scene = self.scene(member);
+            let is_explained = member != cluster || scene.machines.are_at_fault_for(commit);
+            let is_live = scene.world.with_checker(|checker| checker.is_at(commit));
+            for value in self.bad_values(commit) {
+                if is_explained && !scene.world.with_checker(|checker| checker.has_complaint(value)) {
+                    self.failed.remove(&(member, value));
+                } else if self.failed.contains(&(member, value)) && !is_live {
+                    self.blame("N3", member, "the retry deploys a failed value");
+                }
             }
         }
     }
@@ -424,9 +423,7 @@ impl OnCall {
         };
         world.count(count);
         if let Action::Retry(retry) = action {
-            for member in self.stage_of(cluster) {
-                self.check_retry(member, &retry.commit);
-            }
+            self.check_retry(cluster, &retry.commit);
         }
         let has_failed = |commit: &str| {
             self.bad_values(commit)

@@ -4,10 +4,8 @@
 
 mod attempt;
 mod condition;
-mod daemon_steps;
 pub mod drift;
 mod evaluate;
-mod host_steps;
 pub mod hosts;
 mod inputs;
 pub mod next;

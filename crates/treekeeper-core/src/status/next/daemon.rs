@@ -4,9 +4,9 @@ use treekeeper_model::Revision;
 use treekeeper_sync::action::{Action, Deployer, Overrides, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
-use super::condition::{Condition, Kind, NoDaemon};
 use crate::observation::DaemonPresence;
 use crate::promotion::Wait;
+use crate::status::condition::{Condition, Kind, NoDaemon};
 
 /// The holds under which a daemon deploys nothing.
 const HOLDS: [Kind; 5] = [

@@ -6,13 +6,39 @@ use treekeeper_sync::action::{
     Action, Deployer, DrainBody, HostBody, Override, Overrides, ResumeBody, RollbackBody, Step, Subject,
 };
 use treekeeper_sync::gate::{Blocker, HostConvergence};
-use treekeeper_sync::remedies::safe_steps::safe_steps;
+use treekeeper_sync::remedies::safe_steps::{await_hosts, safe_steps};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
-use super::condition::BrokenHosts;
+use super::situation::Situation;
+use crate::status::condition::{BrokenHosts, Condition, Kind};
+
+impl Situation<'_> {
+    /// Returns the steps of a condition of the hosts. Over a failed tree, they would only spread it.
+    pub(super) fn of_hosts(&self, condition: &Condition) -> Vec<Step> {
+        if self.failed.is_some() {
+            return Vec::new();
+        }
+        let has_any = |kinds: &[Kind]| kinds.iter().any(|kind| self.has(*kind));
+        match condition {
+            Condition::HostsBroken(broken) => for_broken(broken),
+            Condition::HostsAbsent(hosts) => for_absent(hosts),
+            Condition::HostsHolding { commit, .. } if has_any(&[Kind::Stopped, Kind::HostsPaused]) => {
+                vec![release(StepKind::Override, commit).which("lifts the stop or the pause")]
+            }
+            Condition::HostsHolding { commit, .. }
+                if self.next_commit().is_some() || has_any(&[Kind::Released, Kind::HeldBack]) =>
+            {
+                vec![release(StepKind::Override, commit)]
+            }
+            Condition::HostsHolding { commit, .. } => vec![release(Decide, commit)],
+            _ if has_any(&[Kind::HostsBroken, Kind::HostsAbsent, Kind::HostsHolding]) => Vec::new(),
+            _ => vec![await_hosts()],
+        }
+    }
+}
 
 /// Returns the steps that repair broken hosts, or take the first of them out of service.
-pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
+fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
     let names = listed(&broken.failure.hosts, NAMED_MAX);
     let resume = |text| Step::new(Decide, text).running(Action::Resume(ResumeBody::default()));
     let mut steps = vec![match (broken.has_stopped, broken.enrolled.is_empty()) {
@@ -58,7 +84,7 @@ fn return_to_running(broken: &BrokenHosts) -> Option<Step> {
 }
 
 /// Returns the steps that end the wait for the first offline host, or else for the other unmet rules.
-pub(super) fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
+fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
     let enrolled = hosts
         .missing_hosts()
         .filter(|host| host.is_remembered || hosts.is_listed);
@@ -79,7 +105,7 @@ pub(super) fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
 }
 
 /// Returns the step that lets holding hosts deploy the version of a restored copy.
-pub(super) fn release(kind: StepKind, commit: &Revision) -> Step {
+fn release(kind: StepKind, commit: &Revision) -> Step {
     let resume = ResumeBody {
         version: Some(commit.to_string()),
         force: false,

@@ -1,0 +1,145 @@
+//! The next steps that deploy a commit, finish its sync, or wait for its verdict.
+
+use treekeeper_model::Revision;
+use treekeeper_sync::action::StepKind::{self, Act, Decide};
+use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::remedies::safe_steps::{self, push_fix};
+use treekeeper_sync::remedies::{Command, SyncCommand};
+
+use super::daemon;
+use super::drift::OVERWRITES;
+use super::situation::Situation;
+use crate::promotion::Wait;
+use crate::status::attempt::Attempt;
+use crate::status::condition::{Kind, NextCommit};
+use crate::status::inputs::{GitFailure, HeldBack};
+
+/// Returns the step that finishes an interrupted command, if a plain sync would lack some of its options.
+pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {
+    let repeated = receipt.requested.overrides.with_fate(AfterInterruption::Repeated);
+    if receipt.applied_part.is_none() || repeated == Overrides::default() {
+        return None;
+    }
+    // A saved plan is stale after its first batch.
+    let deployer = if command == Command::Rollback {
+        Deployer::Rollback
+    } else {
+        Deployer::Sync
+    };
+    Some(
+        SyncCommand::new(deployer, receipt.revision.as_ref()?, repeated)
+            .step(Act, "use the same options to finish deploying"),
+    )
+}
+
+/// Returns the rollback whose preview has shown no blocker.
+pub fn after_preview(rollback: &Attempt) -> Option<Step> {
+    Some(rollback.accepted()?.step(Decide, "roll back to"))
+}
+
+impl Situation<'_> {
+    /// Returns the sync of a commit that no known gate refuses.
+    pub(super) fn deployment(&self, next: &NextCommit) -> Option<Step> {
+        if let Some(review) = self.review_after_restore() {
+            return Some(review);
+        }
+        let is_held = [Kind::Stopped, Kind::StopDue, Kind::Pinned, Kind::GitDown]
+            .into_iter()
+            .any(|kind| self.has(kind));
+        if self.failed.is_none() && (is_held || self.has(Kind::Applying)) {
+            return None;
+        }
+        match &next.attempt {
+            Some(attempt) if !self.may_fix(attempt) => None,
+            Some(attempt) if attempt.plan.is_some() && !attempt.is_of_other_branch && !is_held => {
+                let mut step = plain_sync("deploy the newest commit");
+                if self.has(Kind::HostsHolding) {
+                    step = step.which("may have failed before the restore");
+                    step.kind = Decide;
+                }
+                if self.has(Kind::HostsPaused) {
+                    step = step.which("ends the pause of host deploys");
+                }
+                if attempt.plan.as_ref()?.destroys_other_data {
+                    step = step.which(OVERWRITES);
+                    step.kind = Decide;
+                }
+                Some(step)
+            }
+            _ => Some(Step::inspect("preview the next sync", Subject::Plan)),
+        }
+    }
+
+    /// Returns the step that finishes an interrupted sync or rollback of a commit.
+    pub(super) fn completion(&self, commit: Option<&Revision>, deployer: Deployer) -> Step {
+        let blocked = self.next_commit().filter(|next| {
+            next.attempt
+                .as_ref()
+                .is_some_and(|attempt| !attempt.reasons.is_empty() || attempt.is_of_other_branch)
+        });
+        let named = |commit, text| SyncCommand::new(deployer, commit, Overrides::default()).step(Act, text);
+        match (commit, blocked) {
+            (Some(commit), _) if deployer == Deployer::Rollback => named(commit, "finish the rollback to"),
+            _ if self.has(Kind::GitDown) => Step::new(
+                StepKind::Wait,
+                "finish the sync once the repository can be fetched again",
+            )
+            .showing(Subject::Fetch),
+            (Some(commit), Some(next)) if next.commit.as_ref() != Some(commit) => {
+                named(commit, "finish the sync of")
+            }
+            (_, Some(_)) => Step::inspect("see why the sync cannot be finished", Subject::Plan),
+            (_, None) => plain_sync("finish the sync"),
+        }
+    }
+
+    /// Returns the step for a commit whose reload or verdict is due.
+    pub(super) fn until_verdict(&self, kind: Kind) -> Option<Step> {
+        let (wait, sync) = match kind {
+            Kind::ReloadDelayed | Kind::Watching if self.has(Kind::SearchFails) => return None,
+            Kind::ReloadDelayed => (
+                "wait for a daemon or the next sync to retry the reload",
+                "retry the reload for",
+            ),
+            Kind::Reloading => ("wait for the reload", "finish the reload for"),
+            // The sync of the next commit replaces this one.
+            _ if self.has(Kind::Behind) && self.has(Kind::NoDaemon) => return None,
+            _ => (
+                "wait for the verdict from a daemon or `sync --wait`",
+                "get the verdict on",
+            ),
+        };
+        Some(self.awaited(wait, sync))
+    }
+
+    /// Returns the wait for a daemon's work, or the sync that does it if there is no daemon.
+    pub(super) fn awaited(&self, wait: &str, sync: &str) -> Step {
+        self.missing_daemon()
+            .and_then(|daemon| daemon::continuation(daemon, sync))
+            .unwrap_or_else(|| Step::new(StepKind::Wait, wait))
+    }
+}
+
+/// Returns the sync of the newest commit. It passes every gate, and naming the commit would need a higher role.
+fn plain_sync(text: &str) -> Step {
+    Step::new(Act, text).running(Action::Sync(SyncBody::default()))
+}
+
+pub(super) fn for_failing_fetch(failure: &GitFailure) -> Step {
+    let step = match &failure.fix {
+        Some(fix) => Step::new(Decide, format!("{fix}; then fetch again")),
+        None => Step::new(StepKind::Wait, "fetch again once git is reachable"),
+    };
+    step.showing(Subject::Fetch)
+}
+
+pub(super) fn held_back(HeldBack { commit, wait, .. }: &HeldBack) -> Step {
+    match wait {
+        Wait::Approval { stage } => safe_steps::approve(stage, commit),
+        Wait::Rejected(_) => push_fix(),
+        _ => Step::new(StepKind::Wait, "wait until the stage admits")
+            .of(commit)
+            .showing(Subject::Progress(commit.clone())),
+    }
+}

@@ -68,6 +68,11 @@ impl ClusterStatus {
         next::steps(&self.conditions)
     }
 
+    /// Returns the steps that a screen shows: those of the most urgent condition.
+    pub fn decision(&self) -> Vec<Step> {
+        next::decision(&self.conditions)
+    }
+
     /// Returns the first condition of a kind.
     pub fn find(&self, kind: Kind) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind() == kind)

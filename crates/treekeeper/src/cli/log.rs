@@ -15,12 +15,14 @@ use super::global::Global;
 use super::{log_format, say};
 
 /// Installs the logger with the requested format and verbosity; `--quiet` also disables notes.
-pub fn set_log(global: &Global) {
+///
+/// Decisions are logged from the verbosity `debug_from` on.
+pub fn set_log(global: &Global, debug_from: u8) {
     if let Some(format) = global.log_format {
         log_format::choose(format);
     }
     let steps = match global.verbose {
-        0 => LevelFilter::OFF,
+        verbose if verbose < debug_from => LevelFilter::OFF,
         1 => LevelFilter::DEBUG,
         _ => LevelFilter::TRACE,
     };

@@ -63,7 +63,9 @@ pub fn main() -> ExitCode {
         Err(error) => return answer(&error),
     };
     terminal::set_color(arguments.global.color);
-    log::set_log(&arguments.global);
+    // The text of `status` names -v for its other rows, which a log would bury.
+    let is_status = matches!(arguments.command, commands::Command::Status(_)) && !arguments.global.json;
+    log::set_log(&arguments.global, if is_status { 2 } else { 1 });
     let Arguments { global, command } = arguments;
     hints::add(|reader| global.add_to(reader));
     let done = process_limits::set().and_then(|()| command.run(&global, Arguments::command));

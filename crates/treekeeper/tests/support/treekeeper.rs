@@ -7,6 +7,7 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 use rustix::pty::{self, OpenptFlags};
+use rustix::termios::{Winsize, tcsetwinsize};
 use treekeeper_testkit::runner::Runner;
 pub use treekeeper_testkit::runner::{Output, Running};
 
@@ -50,7 +51,7 @@ impl Treekeeper {
         fs::write(directory.join("treekeeper.toml"), text).expect("the home directory can be written to");
     }
 
-    /// Runs a command on a terminal at which `typed` is entered; returns its exit code and the screen.
+    /// Runs a command on a terminal of 80 columns at which `typed` is entered; returns its exit code and the screen.
     pub fn run_on_terminal(&self, words: &str, typed: &str) -> (Option<i32>, String) {
         let mut screen = File::from(pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap());
         rustix::io::fcntl_setfd(&screen, rustix::io::FdFlags::CLOEXEC).unwrap();
@@ -63,6 +64,13 @@ impl Treekeeper {
             Mode::empty(),
         )
         .unwrap();
+        let size = Winsize {
+            ws_row: 24,
+            ws_col: 80,
+            ws_xpixel: 0,
+            ws_ypixel: 0,
+        };
+        tcsetwinsize(&terminal, size).unwrap();
         write!(screen, "{typed}{END_OF_INPUT}").unwrap();
 
         let mut child = self

@@ -2,12 +2,12 @@
 
 use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{NAMED_MAX, Phrase, Revision, printable, utc};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, printable, utc};
 
 use super::sentence::UNSIGNED_STOP;
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
-use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind};
+use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind, next};
 
 /// The two ways out of a daemon that is down.
 pub const DAEMON_DOWN_HINT: &str =
@@ -40,6 +40,8 @@ pub struct HoldRow {
     pub author: Option<(String, String)>,
     /// The reason as its author wrote it.
     pub reason: Option<String>,
+    /// The command that lifts the hold.
+    pub command: Option<CommandLine>,
 }
 
 impl ClusterStatus {
@@ -209,7 +211,7 @@ impl ClusterStatus {
         if lines.len() > 1 {
             lines.insert(
                 0,
-                "any of these changes since the last commit that passed may be the cause:".to_owned(),
+                "any change since the last commit that passed may be the cause:".to_owned(),
             );
         }
         lines
@@ -253,6 +255,7 @@ impl ClusterStatus {
             scope: scope.to_owned(),
             author: None,
             reason: None,
+            command: next::lifting(condition).and_then(|step| step.command()),
         };
         let signed = |label, scope: &str, by: &str, at: &str, reason: &Option<String>| HoldRow {
             author: Some((by.to_owned(), at.to_owned())),

@@ -2,8 +2,10 @@
 
 use jiff::Timestamp;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Revision, counted, listed, printable};
+use treekeeper_model::{Phrase, Revision, counted, listed, printable};
+use treekeeper_sync::action::Step;
 
+use super::briefing::HoldRow;
 use crate::promotion::{FailedChange, VerdictState};
 use crate::report::age;
 use crate::report::cluster::reading::Rows;
@@ -44,26 +46,13 @@ impl ClusterStatus {
             );
             lines.push(row("cause", &cause));
         }
-        for hold in self.hold_rows() {
-            let name = hold.label;
-            let text = hold.text();
-            let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
-            let is_in_headline =
-                lines[0].contains(origin) && name == self.word().into_str() && self.hold_rows().len() == 1;
-            if rows == Rows::All || !is_in_headline {
-                lines.push(row(name, &text));
-            }
-        }
+        lines.extend(self.hold_lines(reader, rows));
         lines.extend(
             self.daemon_note()
                 .map(|note| row("daemon", &reader.complete(&note))),
         );
-        for step in self.steps() {
-            lines.push(row(
-                "next",
-                &reader.complete(&step.phrase_with(|id| subjects.name(id))),
-            ));
-        }
+
+        lines.extend(self.step_lines(subjects, reader, rows));
 
         // No row repeats the headline or the incident.
         let mut told = self.incident_messages();
@@ -123,6 +112,55 @@ impl ClusterStatus {
             .iter()
             .map(|line| printable(line).into_owned() + "\n")
             .collect()
+    }
+
+    /// Returns a row for each step that is shown, and one that counts the others.
+    fn step_lines(&self, subjects: &Subjects, reader: &Invocation, rows: Rows) -> Vec<String> {
+        let all = self.steps();
+        let shown = match rows {
+            Rows::Notable => self.decision(),
+            Rows::All => all.clone(),
+        };
+        let line = |step: &Step| {
+            row(
+                "next",
+                &reader.complete(&step.phrase_with(|id| subjects.name(id))),
+            )
+        };
+        let mut lines = Vec::from_iter(shown.iter().map(line));
+
+        if shown.len() < all.len() {
+            let others = counted(all.len() - shown.len(), "other step");
+            lines.push(row("more", &format!("{others}; -v shows all")));
+        }
+        lines
+    }
+
+    /// Returns a row for each hold with the command that lifts it, unless the headline and the steps have all of that.
+    fn hold_lines(&self, reader: &Invocation, rows: Rows) -> Vec<String> {
+        let holds = self.hold_rows();
+        if let ([only], Rows::Notable) = (&holds[..], rows) {
+            let text = only.text();
+            let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
+            let is_in_headline = only.label == self.word().into_str() && self.headline().contains(origin);
+            if is_in_headline && self.decision().iter().any(|step| step.command() == only.command) {
+                return Vec::new();
+            }
+        }
+
+        let line = |hold: &HoldRow| {
+            let mut text = Phrase::from(hold.text());
+            if let Some(command) = &hold.command {
+                let lift = if hold.label == "stopped" && self.failed_tree().is_some() {
+                    "; lifting it leaves the failed commit live: "
+                } else {
+                    "; to lift it: "
+                };
+                text = text.words(lift).command(reader.command(command));
+            }
+            row(hold.label, &text)
+        };
+        holds.iter().map(line).collect()
     }
 
     /// Returns the messages that would repeat the cause of an incident.

@@ -33,41 +33,58 @@ pub use holds::{end_of, lifting};
 pub use progress::{after_interruption, after_preview};
 pub use review::in_review;
 
+/// The most steps of one decision that a screen shows.
+const DECISION_STEPS_MAX: usize = 3;
+
+/// The conditions of a failed commit.
+const OF_FAILURE: [Kind; 5] = [
+    Kind::Failed,
+    Kind::FailedOnHosts,
+    Kind::Suspect,
+    Kind::StillUnhealthy,
+    Kind::RolledBack,
+];
+
+/// The conditions of the next commit, which may be the way out of a failure.
+const OF_NEXT_COMMIT: [Kind; 7] = [
+    Kind::Withheld,
+    Kind::Blocked,
+    Kind::BlockedByPin,
+    Kind::BlockedByStop,
+    Kind::BlockedByHosts,
+    Kind::Behind,
+    Kind::HeldBack,
+];
+
 /// Returns the next steps in the order of the conditions, with all overrides at the end.
 pub fn steps(conditions: &[Condition]) -> Vec<Step> {
-    let situation = Situation {
-        conditions,
-        failed: conditions.iter().find_map(Condition::failed_tree),
-    };
-    // Nothing else can be done for a cluster that cannot be read.
-    let relevant = if situation.has(Kind::Unreachable) {
-        &conditions[..1]
-    } else {
-        conditions
+    in_order(&Situation::of(conditions).steps_by_kind())
+}
+
+/// Returns the first steps of the most urgent condition. They skip no step that should be followed before them.
+pub fn decision(conditions: &[Condition]) -> Vec<Step> {
+    let by_kind = Situation::of(conditions).steps_by_kind();
+    let all = in_order(&by_kind);
+    let Some(first) = all.first() else {
+        return Vec::new();
     };
 
-    // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
-    let has_urgent_step = (situation.failed.is_some() && !situation.has(Kind::HostsHolding))
-        || situation.has(Kind::Unreachable);
-    let review = if has_urgent_step {
-        None
-    } else {
-        situation.review_after_restore()
-    };
-    let others = relevant
+    // Conditions that share the first step are one decision.
+    let leading = by_kind.iter().filter(|(_, steps)| steps.contains(first));
+    let is_failure = leading.clone().any(|(kind, _)| OF_FAILURE.contains(kind));
+    let of_fix = by_kind
         .iter()
-        .flat_map(|condition| situation.steps_of(condition));
-    let mut steps = distinct(review.into_iter().chain(others));
-    if let Some(scope) = situation.retry_scope() {
-        steps
-            .iter_mut()
-            .for_each(|step| name_retried_clusters(step, scope));
-    }
-    if let Some(daemon) = situation.missing_daemon() {
-        daemon::adapt(&mut steps, daemon, conditions);
-    }
-    steps.sort_by_key(|step| step.kind == StepKind::Override);
-    steps
+        .filter(|(kind, _)| is_failure && OF_NEXT_COMMIT.contains(kind));
+    let urgent: Vec<&Step> = leading.chain(of_fix).flat_map(|(_, steps)| steps).collect();
+    let is_urgent = |step: &&Step| urgent.contains(step);
+
+    let (safe, overrides) = all.split_at(all.partition_point(|step| step.kind != StepKind::Override));
+    safe.iter()
+        .take_while(is_urgent)
+        .chain(overrides.iter().filter(is_urgent))
+        .take(DECISION_STEPS_MAX)
+        .cloned()
+        .collect()
 }
 
 /// Returns the steps after a refusal, given the conditions of its cluster as far as they are known.
@@ -84,7 +101,43 @@ pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
     steps(&relevant)
 }
 
+fn in_order(by_kind: &[(Kind, Vec<Step>)]) -> Vec<Step> {
+    let mut steps = distinct(by_kind.iter().flat_map(|(_, steps)| steps).cloned());
+    steps.sort_by_key(|step| step.kind == StepKind::Override);
+    steps
+}
+
 impl Situation<'_> {
+    /// Returns the steps of each condition, the most urgent first.
+    fn steps_by_kind(&self) -> Vec<(Kind, Vec<Step>)> {
+        // Nothing else can be done for a cluster that cannot be read.
+        let relevant = if self.has(Kind::Unreachable) {
+            &self.conditions[..1]
+        } else {
+            self.conditions
+        };
+        let mut by_kind = Vec::from_iter(relevant.iter().map(|it| (it.kind(), self.steps_of(it))));
+
+        // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
+        let has_urgent_step =
+            (self.failed.is_some() && !self.has(Kind::HostsHolding)) || self.has(Kind::Unreachable);
+        if !has_urgent_step && let Some(review) = self.review_after_restore() {
+            by_kind.insert(0, (Kind::SyncsPaused, vec![review]));
+        }
+
+        for (_, steps) in &mut by_kind {
+            if let Some(scope) = self.retry_scope() {
+                steps
+                    .iter_mut()
+                    .for_each(|step| name_retried_clusters(step, scope));
+            }
+            if let Some(daemon) = self.missing_daemon() {
+                daemon::adapt(steps, daemon, self.conditions);
+            }
+        }
+        by_kind
+    }
+
     /// Returns the steps of one condition.
     fn steps_of(&self, condition: &Condition) -> Vec<Step> {
         use Condition as Is;

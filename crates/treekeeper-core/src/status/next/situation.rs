@@ -14,7 +14,14 @@ pub(super) struct Situation<'a> {
     pub failed: Option<&'a FailedTree>,
 }
 
-impl Situation<'_> {
+impl<'a> Situation<'a> {
+    pub(super) fn of(conditions: &'a [Condition]) -> Situation<'a> {
+        Situation {
+            conditions,
+            failed: conditions.iter().find_map(Condition::failed_tree),
+        }
+    }
+
     pub(super) fn has(&self, kind: Kind) -> bool {
         self.conditions.iter().any(|condition| condition.kind() == kind)
     }

@@ -11,7 +11,8 @@ use crate::cli::server::ServerArgs;
 
 /// Show the sync status, health, hosts and lock
 ///
-/// Rows that need no attention are omitted; -v shows all rows. `treekeeper help states` explains the states.
+/// The text has the next steps of the most urgent condition, and omits rows that need no attention. -v shows
+/// all steps and rows, and -vv also logs each decision. `treekeeper help states` explains the states.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     /// Exit with 0 only if the cluster is in sync

@@ -101,7 +101,6 @@ fn status_blames_the_host_when_the_rollback_also_fails() {
     cause     the deploy failed on web-2; 1 host succeeded
     next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
-    next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
     "#);
 
     // The target does not depend on the hosts that happen to be online.

@@ -7,6 +7,7 @@ pub(super) mod doctor;
 pub(super) mod lock;
 mod next_steps;
 mod offered;
+mod one_screen;
 pub(super) mod operator;
 pub(super) mod rollback;
 mod screens;

@@ -119,7 +119,7 @@ fn resume_accepts_only_a_valid_version_argument() {
     The cluster version was changed manually.
     state     unknown
     next      preview the next sync: `treekeeper plan`
-    next      check the repository and the servers: `treekeeper doctor`
+    more      1 other step; -v shows all
     version   HEX
     deployed  <first short> "Edit" by MACHINE at TIME
               the cluster version was later changed manually
@@ -224,7 +224,7 @@ fn a_pause_ends_with_the_next_sync() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Paused: hosts will not deploy, and the next sync does not wait for them.
     state     paused
-    paused    host deploys by MACHINE since TIME
+    paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume`
     next      end the pause of host deploys: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)

@@ -327,6 +327,7 @@ fn unpin_lets_syncs_follow_the_branch_again() {
     assert_snapshot!(fixture.said(&["unpin"]), @"
     Unpinned: the cluster was pinned at <first short> by MACHINE since TIME.
     The cluster is still stopped; once it is resumed, syncs follow the branch again.
+    warning: the next commit, <third short>, reintroduces the change to /a, /a/new, /a/old from <first short>..<third short>, which was rolled back; push a revert unless that is intended
     ");
     assert_eq!(fixture.session().text("/hosts"), r#"{"version":null}"#);
 }

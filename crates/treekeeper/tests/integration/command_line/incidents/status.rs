@@ -370,7 +370,7 @@ fn status_handles_empty_and_corrupt_clusters() {
     Broken: /hosts holds data that is not a JSON object.
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
-    next      preview the next sync: `treekeeper plan`
+    more      1 other step; -v shows all
     health    unknown: the cluster's state cannot be read
     ");
     fixture.session().set("/hosts", br#"{"version":0}"#);

@@ -81,10 +81,10 @@ fn stop_report_includes_host_errors() {
     state     stopped
     failed    the commits 012345678901..<first short>, which could not be read
     cause     the deploy failed on web-1, web-3; 0 hosts succeeded
-    stopped   by MACHINE since TIME: two hosts are down
+    stopped   by MACHINE since TIME: two hosts are down; lifting it leaves the failed commit live: `treekeeper resume`
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
     next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
-    next      only if the commit is not the cause, lift the stop with `resume`, which leaves the failed commit live
+    more      1 other step; -v shows all
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
     host      web-1  012345678901  error: disk\u{1b}[31m full
@@ -203,10 +203,10 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Automatic syncs are paused until TIME by MACHINE since TIME: a drill.
     state     paused
-    paused    automatic syncs until TIME by MACHINE since TIME: a drill
-    paused    self-healing of /a until TIME by MACHINE since TIME
+    paused    automatic syncs until TIME by MACHINE since TIME: a drill; to lift it: `treekeeper resume --sync`
+    paused    self-healing of /a until TIME by MACHINE since TIME; to lift it: `treekeeper resume --heal /a`
     next      end the pause of automatic syncs: `treekeeper resume --sync`
-    next      end the pause of self-healing: `treekeeper resume --heal /a`
+    more      1 other step; -v shows all
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);

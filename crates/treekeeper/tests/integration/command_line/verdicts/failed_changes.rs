@@ -159,7 +159,7 @@ fn monorepo_commits_are_blamed_only_for_their_own_znodes() {
     };
     let before = rows();
     insta::assert_snapshot!(before, @r#"
-    failed    any of these changes since the last commit that passed may be the cause:
+    failed    any change since the last commit that passed may be the cause:
     failed    <mounted short> "Edit": /conf/x
     failed    <value short> "Edit": /a
     failed    <deletion short> "Edit": /a/old

@@ -66,7 +66,7 @@ impl Ledger {
 }
 
 impl Verdict {
-    /// Returns whether a host's failed deploy has failed the commit.
+    /// Returns whether a host's failed deploy has failed the commit while its health check was not failing.
     pub fn has_failed_on_hosts(&self) -> bool {
         self.state == VerdictState::Failed && self.watch.has_failed_on_hosts
     }

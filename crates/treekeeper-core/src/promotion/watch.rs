@@ -105,7 +105,8 @@ impl Ledger {
         match hosts {
             HostsState::Failed(reason) => {
                 verdict.fail(reason, rules);
-                verdict.watch.has_failed_on_hosts = true;
+                // Broken hosts do not explain a health check that was already failing.
+                verdict.watch.has_failed_on_hosts = verdict.failures == 0;
             }
             HostsState::Converged if verdict.owed.is_some() => verdict.watch.is_counting = false,
             HostsState::Converged if verdict.watch.is_proven && !is_recovering => {

@@ -8,13 +8,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{NAMED_MAX, listed, printable};
+use treekeeper_model::{NAMED_MAX, abridged, listed, printable};
 
 use super::checks;
 use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};
 
-/// The most characters of a reason that a verdict keeps.
+/// The most characters that a verdict keeps of the start of a reason; it keeps a third as many of the end.
 const REASON_MAX: usize = 320;
 
 /// A commit fails if one in this many of its checks fails, consecutively or not.
@@ -358,5 +358,5 @@ fn milliseconds(duration: Duration) -> u64 {
 }
 
 pub(super) fn shortened(reason: &str) -> String {
-    printable(reason).chars().take(REASON_MAX).collect()
+    abridged(&printable(reason), REASON_MAX, REASON_MAX / 3)
 }

@@ -354,7 +354,10 @@ impl FailedTree {
                     None => reason,
                 }
             }
-            Cause::Hosts(hosts) => format!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
+            Cause::Hosts(hosts) => with_reason(
+                format!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
+                self.hosts.failure.as_ref().map(|failure| &failure.error),
+            ),
             Cause::Stage(warning) => warning.clone(),
         };
         self.with_successes(reason)

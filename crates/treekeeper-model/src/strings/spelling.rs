@@ -64,6 +64,31 @@ pub fn listed<T: Display>(items: &[T], shown_max: usize) -> String {
     }
 }
 
+/// Returns at most so many characters of each end of a text, in whole words if possible. A long error names its
+/// subject first, and often its cause last.
+pub fn abridged(text: &str, head_max: usize, tail_max: usize) -> String {
+    const GAP: &str = " ... ";
+    let characters: Vec<char> = text.chars().collect();
+    if characters.len() <= head_max + GAP.len() + tail_max {
+        return text.to_owned();
+    }
+
+    let head = String::from_iter(&characters[..head_max]);
+    let tail = String::from_iter(&characters[characters.len() - tail_max..]);
+    // Half of an end is too much to give up for a whole word.
+    let whole_head = head.rsplit_once(' ').map(|(words, _)| words);
+    let whole_tail = tail.split_once(' ').map(|(_, words)| words);
+    format!(
+        "{}{GAP}{}",
+        whole_head
+            .filter(|words| words.len() > head_max / 2)
+            .unwrap_or(&head),
+        whole_tail
+            .filter(|words| words.len() > tail_max / 2)
+            .unwrap_or(&tail)
+    )
+}
+
 /// Returns `1 file`, `2 files`.
 pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })

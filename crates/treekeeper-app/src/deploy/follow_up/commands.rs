@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use treekeeper_core::controller::steps::commit_of;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::StepResult;
-use treekeeper_model::{Revision, SecretPaths, ZnodePath, printable};
+use treekeeper_model::{Revision, SecretPaths, ZnodePath, abridged, printable};
 use treekeeper_sync::operation::{Hook, Receipt};
 use treekeeper_sync::plan::Plan;
 
 use crate::deploy::syncer::Syncer;
 use crate::program::{Output, Program, ProgramError};
 
-/// The maximum length of a failure message, in characters, since it is stored in the cluster.
+/// The most characters that the cluster stores of the start of a failure message; it stores a quarter as many of the end.
 const REASON_MAX: usize = 400;
 
 /// Runs the optional commands whose paths an applied plan wrote. A failure adds a warning to the receipt.
@@ -144,7 +144,7 @@ async fn run(
             _ => error.to_string(),
         };
         let why = syncer.policy.rules.secret_names.mask(&why);
-        let why: String = why.chars().take(REASON_MAX).collect();
+        let why = abridged(&why, REASON_MAX, REASON_MAX / 4);
         (error, printable(&format!("{} {why}", hook.run[0])).into_owned())
     })
 }

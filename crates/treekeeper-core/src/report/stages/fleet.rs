@@ -15,7 +15,7 @@ use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
 use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::hint::Invocation;
-use crate::report::status::NextStep;
+use crate::report::status::{NextStep, Quotations};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Health, HealthReason, Kind, SyncStatus};
 
 /// A cluster with its status.
@@ -349,7 +349,11 @@ fn detail(status: &ClusterStatus) -> String {
         }
         _ => condition.message(),
     };
-    let mut messages: Vec<String> = shown.into_iter().map(message).collect();
+    let mut quotations = Quotations::of(status);
+    let mut messages: Vec<String> = shown
+        .into_iter()
+        .filter_map(|condition| quotations.condense(&message(condition)))
+        .collect();
     if status.daemon().is_notable() {
         messages.extend(status.find(Kind::NoDaemon).map(Condition::message));
     }

@@ -3,6 +3,7 @@
 mod briefing;
 mod json;
 mod monitoring;
+mod quotations;
 mod sentence;
 #[cfg(test)]
 mod tests;
@@ -11,6 +12,7 @@ mod text;
 pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
 pub use json::{FailedDeployReport, HoldReport, LocalStatus, NextStep, StatusReport};
 pub use monitoring::MonitorReport;
+pub use quotations::Quotations;
 pub use sentence::{HEAL_WITHHELD, capitalized};
 
 // The paths of earlier releases, which `tidy` forbids in this workspace.

@@ -4,8 +4,10 @@ use jiff::Timestamp;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Phrase, Revision, counted, listed, printable};
 use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::Blocker;
 
 use super::briefing::HoldRow;
+use super::quotations::{Quotations, last_line_of_veto};
 use crate::promotion::{FailedChange, VerdictState};
 use crate::report::age;
 use crate::report::cluster::reading::Rows;
@@ -15,6 +17,8 @@ use crate::status::{ClusterStatus, Condition, HealthReason, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;
+/// The width of the column of labels.
+const LABEL_WIDTH: usize = 10;
 
 impl ClusterStatus {
     /// Returns the ids of the commits that are named by their subjects.
@@ -108,10 +112,24 @@ impl ClusterStatus {
                 lines.push(row(name, &text));
             }
         }
-        lines
-            .iter()
-            .map(|line| printable(line).into_owned() + "\n")
-            .collect()
+        let mut lines = Vec::from_iter(lines.iter().map(|line| printable(line).into_owned()));
+        if rows == Rows::Notable {
+            lines = self.condensed(&lines);
+        }
+        lines.join("\n") + "\n"
+    }
+
+    /// Returns the lines of the text with each error of another program once, and abridged.
+    fn condensed(&self, lines: &[String]) -> Vec<String> {
+        let mut quotations = Quotations::of(self);
+        let mut condense = |(number, line): (usize, &String)| {
+            let (label, text) = line.split_at_checked(if number == 0 { 0 } else { LABEL_WIDTH })?;
+            if label.starts_with("next") {
+                return Some(line.clone());
+            }
+            Some(format!("{label}{}", quotations.condense(text)?))
+        };
+        lines.iter().enumerate().filter_map(&mut condense).collect()
     }
 
     /// Returns a row for each step that is shown, and one that counts the others.
@@ -219,15 +237,11 @@ impl ClusterStatus {
             .filter(|verdict| shown == Rows::All || verdict.state != VerdictState::Passed);
         let mut rows = Vec::from_iter(verdict.map(|verdict| ("verdict", verdict.sentence())));
         if known.is_behind() {
-            let is_hold = |reason: &str| {
-                reason.starts_with("the cluster is stopped") || reason.starts_with("the cluster is pinned")
+            let reasons = match shown {
+                Rows::Notable => self.brief_blockers(),
+                Rows::All => self.blockers().to_vec(),
             };
-            rows.extend(
-                self.blockers()
-                    .iter()
-                    .filter(|reason| shown == Rows::All || !is_hold(reason))
-                    .map(|reason| ("blocked", reason.clone())),
-            );
+            rows.extend(reasons.into_iter().map(|reason| ("blocked", reason)));
         }
         let sync = self.sync().message;
         for held in known
@@ -249,6 +263,27 @@ impl ClusterStatus {
                 .map(|busy| ("busy", format!("{} since {}", busy.work, busy.since))),
         );
         rows
+    }
+
+    /// Returns why the next commit is not deployed, without the details that `plan` has and the holds that have rows.
+    fn brief_blockers(&self) -> Vec<String> {
+        let Some(poll) = self.known.obstacle() else {
+            return Vec::new();
+        };
+        let mut reasons = Vec::new();
+        for blocker in &poll.blockers {
+            if !matches!(
+                blocker,
+                Blocker::Stopped { .. } | Blocker::Pinned { .. } | Blocker::NotConverged { .. }
+            ) {
+                reasons.push(blocker.to_string());
+                reasons.extend(last_line_of_veto(blocker));
+            }
+        }
+        if !poll.is_gated() {
+            reasons.extend(poll.reasons.first().cloned());
+        }
+        reasons
     }
 
     /// Returns the facts that neither the sync status nor the health shows.
@@ -305,5 +340,5 @@ impl ClusterStatus {
 }
 
 fn row(name: &str, value: &str) -> String {
-    format!("{name:<10}{value}")
+    format!("{name:<LABEL_WIDTH$}{value}")
 }

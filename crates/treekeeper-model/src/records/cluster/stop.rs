@@ -4,11 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
-use crate::{ClusterVersion, Revision, printable};
+use crate::{ClusterVersion, Revision, abridged, printable};
 
 /// The maximum number of failing hosts that are shown at once; more would hide the first.
 pub const ERRORS_SHOWN_MAX: usize = 10;
-/// The maximum number of characters shown of a host's error.
+/// The maximum number of characters shown of the start of a host's error; half as many are shown of its end.
 const ERROR_CHARACTERS_MAX: usize = 200;
 
 /// The record of a stop: who stopped the cluster, and the version to go back to.
@@ -99,16 +99,14 @@ impl Host {
         self.error.as_deref().map(shortened)
     }
 
-    /// Returns the start of the reason why its files cannot be repaired.
+    /// Returns why its files cannot be repaired, truncated if that is long.
     pub fn truncated_repair_error(&self) -> Option<String> {
         self.repair_error.as_deref().map(shortened)
     }
 }
 
 fn shortened(error: &str) -> String {
-    let cut: String = error.chars().take(ERROR_CHARACTERS_MAX).collect();
-    let rest = if cut.len() < error.len() { "..." } else { "" };
-    format!("{cut}{rest}")
+    abridged(error, ERROR_CHARACTERS_MAX, ERROR_CHARACTERS_MAX / 2)
 }
 
 #[cfg(test)]
@@ -148,6 +146,6 @@ mod tests {
         };
         assert_eq!(host("disk").truncated_error().as_deref(), Some("disk"));
         let cut = host(&"é".repeat(1_000)).truncated_error().unwrap();
-        assert_eq!(cut, format!("{}...", "é".repeat(200)));
+        assert_eq!(cut, format!("{} ... {}", "é".repeat(200), "é".repeat(100)));
     }
 }

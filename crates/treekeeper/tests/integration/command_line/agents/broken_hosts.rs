@@ -98,7 +98,7 @@ fn status_blames_the_host_when_the_rollback_also_fails() {
     wait("the stop", || fixture.version().is_null());
     assert_snapshot!(advice(&fixture), @r#"
     ALL STOP: the deployed commit failed and is still live.
-    cause     the deploy failed on web-2; 1 host succeeded
+    cause     the deploy failed on web-2: /bin/sh exited with code 1: disk full; 1 host succeeded
     next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     "#);

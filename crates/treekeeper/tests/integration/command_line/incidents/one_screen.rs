@@ -70,3 +70,78 @@ fn pushed_fix_is_offered_beside_the_rollback() {
         "{status}"
     );
 }
+
+/// An error of 400 characters, which ends in its cause.
+fn long_error() -> String {
+    "could not create the bean of the shop: ".repeat(10) + "No space left"
+}
+
+/// Checks that `status` has the cause of [`long_error`] once and in two lines, and that `-v` has more of it.
+fn expect_one_short_quotation(fixture: &Fixture) {
+    let (_, screen) = fixture.treekeeper.run_on_terminal("status", "");
+    let words = Vec::from_iter(screen.split_whitespace()).join(" ");
+    assert_eq!(words.matches("No space left").count(), 1, "{screen}");
+    assert!(
+        screen.lines().filter(|line| line.contains("bean")).count() <= 2,
+        "{screen}"
+    );
+
+    let all = fixture.run("status -v").stdout;
+    assert!(all.lines().any(|row| row.matches("bean").count() > 6), "{all}");
+}
+
+#[test]
+fn error_of_a_health_check_or_a_hook_is_quoted_once() {
+    let command = format!("['sh', '-c', 'test ! -e ~/full || ! echo {} >&2']", long_error());
+    for section in [
+        format!(
+            "[health]\nrun = {command}\nevery = '200ms'\nperiod = '0s'\nfailures = 1\non_failure = 'stop'"
+        ),
+        format!("[[after_sync]]\npaths = ['/app']\nrun = {command}\nrequired = true"),
+        format!("[[after_sync]]\npaths = ['/app']\nrun = {command}"),
+    ] {
+        let fixture = Fixture::new();
+        fixture.configure(&section);
+        fixture.push(1);
+        fixture.run("sync --wait").expect(0);
+        fixture.treekeeper.file("full", "");
+        fixture.push(2);
+        fixture.run("sync --wait");
+
+        expect_one_short_quotation(&fixture);
+    }
+}
+
+#[test]
+fn error_of_a_host_is_quoted_once() {
+    let fixture = Fixture::new();
+    let running = fixture.push(1);
+    fixture.run("sync").expect(0);
+    fixture.push(2);
+    fixture.run("sync").expect(0);
+    let report = format!(r#"{{"version":"{running}","error":"{}"}}"#, long_error());
+    for host in ["/hosts/web-1", "/hosts/web-2"] {
+        fixture.session().create_ephemeral(host, report.as_bytes());
+    }
+    fixture.set_version("null");
+    fixture.push(3);
+    fixture.run("status --fetch");
+
+    expect_one_short_quotation(&fixture);
+}
+
+#[test]
+fn conflict_leaves_its_diff_to_the_plan() {
+    let settings = ("treekeeper.toml", "on_drift = 'never-overwrite'");
+    let fixture = Fixture::synced(&[settings, ("app.zk", "/app\n  workers = 1\n")]);
+    fixture.run("set /app workers=77").expect(0);
+    fixture.push_files(&[settings, ("app.zk", "/app\n  workers = 2\n")]);
+
+    let status = fixture.run("status --fetch").stdout;
+    assert!(
+        status.contains("both git and another client changed /app"),
+        "{status}"
+    );
+    assert!(!status.contains("= 77"), "{status}");
+    assert!(fixture.run("plan").stdout.contains("= 77"));
+}

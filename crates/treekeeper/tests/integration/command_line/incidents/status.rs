@@ -37,14 +37,14 @@ fn status_shows_hosts_and_their_errors() {
     The deployed commit failed and is still live.
     state     failed
     failed    the deployment of <first short> "Edit"
-    cause     the deploy failed on web-2; 2 hosts succeeded
+    cause     the deploy failed on web-2: no space\u{1b}[31m; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>
-    host      web-2  old  behind  error: no space\u{1b}[31m
+    host      web-2  old  behind  error
     host      web-3  no version  behind
     host      web-4  <first short>
     "#);

@@ -160,15 +160,15 @@ fn demo_output_matches_snapshot() {
        ALL STOP: the deployed commit failed and is still live.
        state     stopped
        failed    741c0bc6c378 "No workers": /shop
-       cause     the deploy failed on web-1; 0 hosts succeeded
-       stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers; lifting it leaves the failed commit live: `treekeeper resume`
+       cause     the deploy failed on web-1: /bin/sh exited with code 1: no workers; 0 hosts succeeded
+       stopped   by web-1 since TIME: 741c0bc6c378 failed; lifting it leaves the failed commit live: `treekeeper resume`
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
        next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
        more      1 other step; -v shows all
        deployed  741c0bc6c378 "No workers" by MACHINE at TIME
        branch    main, up to date (fetched 0s ago; --fetch refreshes)
-       host      web-1  a8bcc9df25be  error: /bin/sh exited with code 1
+       host      web-1  a8bcc9df25be  error
        host      web-2  a8bcc9df25be
        $ git revert --no-edit HEAD
        [main f078b69] Revert "No workers"

@@ -368,9 +368,9 @@ fn sync_fails_on_state_with_an_unknown_schema_or_invalid_json() {
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
     health    unknown: the cluster's state cannot be read
-    drift     unknown: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
+    drift     unknown
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    problem   the tree cannot be compared: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
+    problem   the tree cannot be compared
     ");
     fixture.session().set("/treekeeper/state", b"not json");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"

@@ -2,10 +2,9 @@
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::{Service, foresight, rollback};
-use treekeeper_core::status::drift::first_subtrees;
 use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
-use treekeeper_sync::action::{StepAction, Subject, SyncBody};
+use treekeeper_sync::action::SyncBody;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::{Command, SyncCommand};
@@ -134,9 +133,8 @@ impl ClusterService {
             let lead = blocking(move || Ok(source.ahead(&deployed)?)).await;
             is_branch_ahead = lead.ok().flatten().is_some_and(|lead| lead.commits > 0);
         }
-        let subtrees = first_subtrees(receipt.plan.as_ref().map_or(&[], |plan| &plan.changes));
-        let mut steps = next::for_drift(&subtrees, if is_sound { repair } else { None }, is_branch_ahead);
-        steps.retain(|step| step.action != Some(StepAction::Show(Subject::Drift)));
+        let repair = if is_sound { repair } else { None };
+        let steps = next::for_drift(&receipt.ignorable, repair, is_branch_ahead);
         receipt.next_steps = Some(steps);
     }
 }

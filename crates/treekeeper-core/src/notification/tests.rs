@@ -36,7 +36,7 @@ fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
     };
     let reading = ReadingWithDrift::of(
         ReadingWithRecords::without_records(cluster),
-        Drift::Known(Counts::default(), Vec::new()),
+        Drift::Known(Counts::default()),
         now(),
     );
     let mut known = StatusInputs {
@@ -128,13 +128,10 @@ fn each_event_is_sent_once_when_it_begins() {
     };
     let mut state = report(OLD);
     insta::assert_snapshot!(said(&state), @"1-synced: Deployed 0defaced0def.");
-    reading(&mut state).drift = Drift::Known(
-        Counts {
-            set: 2,
-            ..Counts::default()
-        },
-        Vec::new(),
-    );
+    reading(&mut state).drift = Drift::Known(Counts {
+        set: 2,
+        ..Counts::default()
+    });
     state.contested = vec!["/a".to_owned()];
     insta::assert_snapshot!(said(&state), @"
     2-drift: The tree has drifted: 2 changed, 0 missing, 0 extra.

@@ -45,6 +45,8 @@ pub struct PlanFacts {
     pub has_index_findings: bool,
     /// Whether it deletes or overwrites data that other clients have written.
     pub destroys_other_data: bool,
+    /// Whether it is known to revert no change of another client.
+    pub spares_drift: bool,
     /// Whether an `[[allow]]` entry that the cluster accepts would lift a blocker.
     pub lacks_allowance: bool,
 }
@@ -101,6 +103,14 @@ impl PlanFacts {
             |place| receipt.origins.as_ref().and_then(|origins| origins.at(place)) == Some(Origin::Drift);
         let of_commit = (0..plan.changes.len()).filter(|place| !is_drift(*place));
 
+        // A backup holds exactly the data that git cannot restore.
+        let destroys_other_data = receipt
+            .backup
+            .as_ref()
+            .is_some_and(|backup| backup.znodes + backup.not_saved > 0);
+        let is_of_commit =
+            plan.changes.is_empty() || receipt.origins.as_ref().is_some_and(|it| !it.has_drift());
+
         Some(PlanFacts {
             changes: of_commit.count() + plan.acls.changes.len(),
             orphans: plan
@@ -113,11 +123,8 @@ impl PlanFacts {
                 .iter()
                 .any(|entry| entry.kind() != AllowKind::Prune),
             has_index_findings: receipt.schema_findings.iter().any(|finding| !finding.is_note()),
-            // A backup holds exactly the data that git cannot restore.
-            destroys_other_data: receipt
-                .backup
-                .as_ref()
-                .is_some_and(|backup| backup.znodes + backup.not_saved > 0),
+            destroys_other_data,
+            spares_drift: is_of_commit && !destroys_other_data && plan.acls.changes.is_empty(),
         })
     }
 }

@@ -7,7 +7,7 @@ use treekeeper_model::cluster::{Pin, StopNote};
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, listed};
+use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
@@ -63,13 +63,8 @@ pub enum Condition {
         commit: Revision,
         last_loaded: Option<Revision>,
     },
-    /// Other clients have changed the tree. `repairable` is the deployed commit, unless its repair may be refused.
-    Drifted {
-        counts: Counts,
-        /// The first subtrees that differ.
-        subtrees: Vec<ZnodePath>,
-        repairable: Option<Revision>,
-    },
+    /// Other clients have changed so many znodes.
+    Drifted(Counts),
     /// The cluster is pinned at this commit, but has another one, as after a restore of ZooKeeper.
     OffPin(Revision),
     Pinned(Pin),
@@ -250,12 +245,7 @@ impl Condition {
                 "a stop is stored for this cluster and will be applied before the next sync".to_owned()
             }
             Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),
-            Self::Drifted { counts, .. } => {
-                format!(
-                    "the tree has drifted: {}",
-                    Drift::Known(*counts, Vec::new()).counted()
-                )
-            }
+            Self::Drifted(counts) => format!("the tree has drifted: {}", Drift::Known(*counts).counted()),
             Self::Pinned(pin) => format!("the cluster is pinned {}", pin.reported()),
             Self::OffPin(commit) => format!("the pinned commit {commit:.12} is not deployed"),
             Self::HostsPaused => "host deploys are paused".to_owned(),

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, counted};
+use treekeeper_model::{Revision, counted};
 use treekeeper_sync::operation::{OVERTAKEN, Outcome, Receipt};
 use treekeeper_sync::plan::{Change, Counts};
 
@@ -14,8 +14,8 @@ use treekeeper_sync::plan::{Change, Counts};
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
 #[schemars(with = "Option<DriftCounts>")]
 pub enum Drift {
-    /// The number of znodes that differ, and the first of those for a hint.
-    Known(Counts, Vec<ZnodePath>),
+    /// The number of znodes that differ.
+    Known(Counts),
     Unknown(UnknownDrift),
 }
 
@@ -58,14 +58,6 @@ impl fmt::Display for UnknownDrift {
     }
 }
 
-/// Returns the first subtrees that hold these changes: one more than a hint names.
-pub fn first_subtrees(changes: &[Change]) -> Vec<ZnodePath> {
-    let mut paths: Vec<&ZnodePath> = changes.iter().map(Change::path).collect();
-    paths.sort_unstable_by(|one, other| one.names().cmp(other.names()));
-    paths.dedup_by(|inner, outer| inner.is_within(outer));
-    paths.into_iter().take(NAMED_MAX + 1).cloned().collect()
-}
-
 /// The drift counts in the JSON output.
 #[derive(Serialize, JsonSchema)]
 struct DriftCounts {
@@ -85,7 +77,7 @@ impl Serialize for Drift {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let counts = match self {
             Drift::Unknown(_) => None,
-            Drift::Known(counts, _) => Some(DriftCounts {
+            Drift::Known(counts) => Some(DriftCounts {
                 changed: counts.set,
                 missing: counts.create,
                 extra: counts.delete,
@@ -125,25 +117,22 @@ impl Drift {
 
     /// Returns the drift that these changes and so many changes of ACLs would revert.
     pub fn of(changes: &[Change], acl: usize) -> Drift {
-        Drift::Known(
-            Counts {
-                acl,
-                ..Counts::of(changes)
-            },
-            first_subtrees(changes),
-        )
+        Drift::Known(Counts {
+            acl,
+            ..Counts::of(changes)
+        })
     }
 
     /// Returns whether the live tree differs.
     pub fn is_found(&self) -> bool {
-        matches!(self, Drift::Known(counts, _) if *counts != Counts::default())
+        matches!(self, Drift::Known(counts) if *counts != Counts::default())
     }
 
     /// Returns how many znodes differ, in words.
     pub fn counted(&self) -> String {
         match self {
             Drift::Unknown(reason) => format!("unknown: {reason}"),
-            Drift::Known(counts, _) => format!(
+            Drift::Known(counts) => format!(
                 "{} changed, {} missing, {} extra{}",
                 counts.set,
                 counts.create,

@@ -429,22 +429,7 @@ fn next_commit(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condi
 fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::new();
     match &reading.drift {
-        Drift::Known(counts, subtrees) if reading.drift.is_found() => {
-            // Deletions have gates of their own, and whether a sync changes ACLs depends on the machine that runs it.
-            let is_plain = counts.delete == 0
-                && counts.create + counts.set > 0
-                && !reading.stopped
-                && reading.files.is_none();
-            all.push(Condition::Drifted {
-                counts: *counts,
-                subtrees: subtrees.clone(),
-                repairable: if is_plain {
-                    reading.cluster().current()
-                } else {
-                    None
-                },
-            });
-        }
+        Drift::Known(counts) if reading.drift.is_found() => all.push(Condition::Drifted(*counts)),
         Drift::Unknown(UnknownDrift::NoRepository) => all.push(Condition::NoRepository),
         Drift::Unknown(
             why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),

@@ -297,7 +297,7 @@ fn verdict(registry: &mut Registry, verdict: Option<&Verdict>) {
 
 /// Adds the drift metrics, if the drift is known.
 fn drift(registry: &mut Registry, drift: &Drift) {
-    if let Drift::Known(counts, _) = drift {
+    if let Drift::Known(counts) = drift {
         gauge(
             registry,
             "drift_znodes",

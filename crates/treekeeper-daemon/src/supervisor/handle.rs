@@ -243,7 +243,7 @@ impl Snapshot {
         let now = Timestamp::UNIX_EPOCH;
         let mut reading = ReadingWithDrift::of(
             ReadingWithRecords::without_records(ClusterReading::never_synced()),
-            Drift::Known(Default::default(), Vec::new()),
+            Drift::Known(Default::default()),
             now,
         );
         change(&mut reading);

@@ -27,8 +27,12 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         }
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
-        LiftBlocker::Drift => return drift(&[], true),
-        LiftBlocker::Conflict(paths) => return drift(paths, true),
+        LiftBlocker::Drift => return vec![show_drift(), capture(&[], true)],
+        LiftBlocker::Conflict(paths) => {
+            // `diff` would miss a conflict in a mount that is not deployed yet.
+            let compare = Step::inspect("compare git with the live values", Subject::Plan);
+            return vec![compare, capture(paths, true)];
+        }
         LiftBlocker::FailedCommit => return vec![push_fix()],
         LiftBlocker::Rejected(commit) => {
             return failed(&format!("`retry {commit:.12}` allows another attempt"));
@@ -149,15 +153,15 @@ pub fn approve(stage: &str, commit: &Revision) -> Step {
         .running(Action::Approve(grant(stage, commit)))
 }
 
-/// Returns the steps that show drift and keep it, at these conflicts or everywhere.
+/// Returns the step that shows the drift, and the ways to end it.
+pub fn show_drift() -> Step {
+    Step::inspect("see what was changed outside git", Subject::Drift)
+}
+
+/// Returns the step that keeps drift, at these conflicts or everywhere.
 ///
 /// If the branch `is_ahead`, it may edit the same znodes, which a plain capture refuses.
-pub fn drift(conflicts: &[ZnodePath], is_ahead: bool) -> Vec<Step> {
-    let look = match conflicts {
-        [] => Step::inspect("see what was changed outside git", Subject::Drift),
-        // `diff` would miss a conflict in a mount that is not deployed yet.
-        _ => Step::inspect("compare git with the live values", Subject::Plan),
-    };
+pub fn capture(conflicts: &[ZnodePath], is_ahead: bool) -> Step {
     let named = if conflicts.len() > CONFLICTS_NAMED_MAX {
         &[]
     } else {
@@ -168,13 +172,10 @@ pub fn drift(conflicts: &[ZnodePath], is_ahead: bool) -> Vec<Step> {
         "to keep the live values, capture them in a clone and commit",
     );
     if !is_ahead {
-        return vec![look, keep.by(StepAction::CaptureDrift)];
+        return keep.by(StepAction::CaptureDrift);
     }
-    vec![
-        look,
-        keep.which("discards your undeployed edits of those znodes")
-            .by(StepAction::Capture(named.to_vec())),
-    ]
+    keep.which("discards your undeployed edits of those znodes")
+        .by(StepAction::Capture(named.to_vec()))
 }
 
 /// Returns the steps for a commit that has failed. No complete command deploys it again, since it would be pasted.

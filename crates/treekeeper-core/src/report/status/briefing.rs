@@ -95,7 +95,7 @@ impl ClusterStatus {
                 "A sync is incomplete",
                 self.reading().map(|reading| reading.sentence()),
             ),
-            Is::Drifted { .. } => ("The tree has drifted", Some(self.drift().counted())),
+            Is::Drifted(_) => ("The tree has drifted", Some(self.drift().counted())),
             Is::HostsPaused => ("Host deploys are paused", None),
             Is::SyncsPaused(_) => ("Automatic syncs are paused", None),
             Is::Blocked(_) => ("The next commit is blocked", blocker),

@@ -52,7 +52,7 @@ impl ClusterStatus {
             (None | Some(Condition::HostsConverging), Some(reason)) if self.has(Kind::GitDown) => {
                 format!("{own} Newer commits may be missing: {reason}.")
             }
-            (Some(Condition::Drifted { .. }), _) => drifted(known, reading),
+            (Some(Condition::Drifted(_)), _) => drifted(known, reading),
             (Some(Condition::Incomparable(why)), _) => format!("Drift is unknown: {why}."),
             (Some(Condition::SyncsPaused(pause)), _) => pause.reported(),
             (Some(Condition::Standby), _) => {

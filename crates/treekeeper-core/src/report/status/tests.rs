@@ -50,13 +50,10 @@ fn said(known: &StatusInputs) -> String {
 }
 
 fn drift(set: usize) -> Drift {
-    Drift::Known(
-        Counts {
-            set,
-            ..Counts::default()
-        },
-        Vec::new(),
-    )
+    Drift::Known(Counts {
+        set,
+        ..Counts::default()
+    })
 }
 
 #[test]

@@ -1,23 +1,22 @@
 //! The next steps for changes that other clients have made to the tree.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, printable};
+use treekeeper_model::{NAMED_MAX, ZnodePath, printable};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::action::StepKind::Decide;
 use treekeeper_sync::remedies::SyncCommand;
-use treekeeper_sync::remedies::safe_steps::{self};
+use treekeeper_sync::remedies::safe_steps;
 
 use super::situation::Situation;
 use crate::adoption::ignore_entry;
-use crate::status::condition::Kind;
 
 /// The consequence of a sync that replaces drift.
 pub(super) const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
 
-/// Returns the steps for drift: to look, to keep it, to leave `subtrees` to an application, and to revert it if
-/// `repair` would be accepted.
+/// Returns the steps for drift that is on the screen: to keep it, to leave `subtrees` to an application, and to
+/// revert it if `repair` would be accepted.
 pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
-    let mut steps = safe_steps::drift(&[], is_branch_ahead);
+    let mut steps = vec![safe_steps::capture(&[], is_branch_ahead)];
     steps.extend(leave_to_application(subtrees));
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
@@ -26,21 +25,19 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
 }
 
 impl Situation<'_> {
-    pub(super) fn for_drifted(&self, repairable: Option<&Revision>, subtrees: &[ZnodePath]) -> Vec<Step> {
-        // The steps for the conflict cover its drift.
-        if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) {
-            return Vec::new();
-        }
+    /// Returns the step that shows the drift, unless those for a conflict cover it.
+    pub(super) fn for_drifted(&self) -> Option<Step> {
+        (!self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_)))).then(safe_steps::show_drift)
+    }
 
-        // Over a failed tree, drift may be the hotfix.
-        let repair = repairable
-            .filter(|_| self.failed.is_none())
-            .map(SyncCommand::repair);
-        for_drift(
-            subtrees,
-            repair,
-            self.next_commit().is_some() || self.refused().is_some() || self.has(Kind::HeldBack),
-        )
+    /// Returns whether the sync of the next commit is known neither to be blocked by the drift nor to overwrite it.
+    pub(super) fn is_drift_beside_next_commit(&self) -> bool {
+        let Some(attempt) = self.next_commit().and_then(|next| next.attempt.as_ref()) else {
+            return false;
+        };
+        let is_spared = attempt.plan.as_ref().is_some_and(|plan| plan.spares_drift);
+        (is_spared || attempt.needs_another_commit)
+            && !self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Drift | LiftBlocker::Conflict(_)))
     }
 }
 

@@ -39,6 +39,19 @@ pub fn end_of(pause: &Pause) -> Step {
 }
 
 impl Situation<'_> {
+    /// Returns the step that lifts a hold, after the review that must precede it.
+    pub(super) fn of_hold(&self, hold: &Condition) -> Vec<Step> {
+        let (review, lift) = match hold {
+            Condition::Stopped(_) if self.failed.is_some() => (None, self.resume_despite_failure()),
+            Condition::Stopped(_) if self.is_stopped_by_broken_host() => (None, None),
+            Condition::Stopped(_) => (self.before_lifting(), lifting(hold)),
+            Condition::Pinned(_) => (self.before_lifting(), Some(self.unpin())),
+            Condition::SyncsPaused(_) => (self.review_after_restore(), lifting(hold)),
+            _ => (None, lifting(hold)),
+        };
+        review.into_iter().chain(lift).collect()
+    }
+
     /// Returns the removal of the pin, with its effect.
     pub(super) fn unpin(&self) -> Step {
         let is_rejected = |condition: &Condition| matches!(condition, Condition::HeldBack(held) if matches!(held.wait, Wait::Rejected(_)));

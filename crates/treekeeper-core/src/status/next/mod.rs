@@ -118,6 +118,15 @@ impl Situation<'_> {
         };
         let mut by_kind = Vec::from_iter(relevant.iter().map(|it| (it.kind(), self.steps_of(it))));
 
+        if let Some(drift) = by_kind.iter().position(|(kind, _)| *kind == Kind::Drifted)
+            && let Some(commit) = by_kind
+                .iter()
+                .rposition(|(kind, _)| OF_NEXT_COMMIT.contains(kind))
+            && self.is_drift_beside_next_commit()
+        {
+            by_kind[drift..=commit].rotate_left(1);
+        }
+
         // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
         let has_urgent_step =
             (self.failed.is_some() && !self.has(Kind::HostsHolding)) || self.has(Kind::Unreachable);
@@ -167,20 +176,9 @@ impl Situation<'_> {
             Is::Unloaded(_) if self.may_have_fix() => Vec::new(),
             Is::Unloaded(_) => vec![push_fix()],
 
-            Is::Stopped(_) if self.failed.is_some() => Vec::from_iter(self.resume_despite_failure()),
-            Is::Stopped(_) if self.is_stopped_by_broken_host() => Vec::new(),
-            Is::Pinned(_) => self.before_lifting().into_iter().chain([self.unpin()]).collect(),
-            Is::Stopped(_) => self
-                .before_lifting()
-                .into_iter()
-                .chain(lifting(condition))
-                .collect(),
-            Is::SyncsPaused(_) => self
-                .review_after_restore()
-                .into_iter()
-                .chain(lifting(condition))
-                .collect(),
-            Is::HostsPaused | Is::HealingPaused(_) => Vec::from_iter(lifting(condition)),
+            Is::Stopped(_) | Is::Pinned(_) | Is::SyncsPaused(_) | Is::HostsPaused | Is::HealingPaused(_) => {
+                self.of_hold(condition)
+            }
             Is::OffPin(commit) => vec![
                 Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
             ],
@@ -189,9 +187,7 @@ impl Situation<'_> {
                 "apply the stored stop with a sync of",
             )],
 
-            Is::Drifted {
-                repairable, subtrees, ..
-            } => self.for_drifted(repairable.as_ref(), subtrees),
+            Is::Drifted(_) => Vec::from_iter(self.for_drifted()),
 
             Is::Refused(attempt) => self.past_blockers(attempt),
             Is::Withheld(next)

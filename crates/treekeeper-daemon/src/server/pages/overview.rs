@@ -214,7 +214,7 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
             Condition::Watching(_) | Condition::Overdue(_) | Condition::Reloading(_) => {
                 others.push(("verdict", condition.message()))
             }
-            Condition::Drifted { .. } => others.push(("drift", report.drift().counted())),
+            Condition::Drifted(_) => others.push(("drift", report.drift().counted())),
             Condition::HeldBack(held) => others.push(("held back", held.reason.clone())),
             Condition::Standby => others.push((
                 "standby",

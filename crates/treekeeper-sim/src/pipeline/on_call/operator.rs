@@ -21,7 +21,7 @@ use treekeeper_sync::action::{
 use treekeeper_sync::exchange::remember_host;
 use treekeeper_sync::gate::Blame;
 use treekeeper_sync::intervention::Command;
-use treekeeper_sync::remedies::SyncCommand;
+use treekeeper_sync::remedies::{SyncCommand, safe_steps};
 
 use crate::actors::{self, Fleet, Hardware, Scene, Service};
 use crate::checker::Who;
@@ -488,7 +488,7 @@ fn holds_failed_change(status: &ClusterStatus) -> bool {
 }
 
 /// Returns a step unless it only shows something. The preview of a rollback that no other step offers ends in that
-/// rollback: it prunes, or only the history knows its target.
+/// rollback: it prunes, or only the history knows its target. The drift's screen offers the capture.
 fn after_looking(step: &Step) -> Option<Step> {
     match &step.action {
         Some(StepAction::Show(Subject::Rollback(rollback)))
@@ -503,6 +503,7 @@ fn after_looking(step: &Step) -> Option<Step> {
                 ..step.clone().running(Action::Rollback(rollback))
             })
         }
+        Some(StepAction::Show(Subject::Drift)) => Some(safe_steps::capture(&[], false)),
         _ => (step.kind != StepKind::Inspect).then(|| step.clone()),
     }
 }

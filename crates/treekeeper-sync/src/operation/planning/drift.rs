@@ -7,7 +7,7 @@ use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, 
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
-use crate::plan::{DriftCheck, Origins, Plan};
+use crate::plan::{Change, DriftCheck, Origins, Plan};
 
 impl Deployment<'_> {
     /// Returns how this operation handles drift.
@@ -197,5 +197,24 @@ impl Deployment<'_> {
             return Some(Origins::of_deployed(plan));
         }
         Some(Origins::of(plan, &self.comparable(self.deployed_tree()?)))
+    }
+
+    /// Returns the first subtrees of a plan's changes that an ownership rule could cover, one more than a hint names.
+    /// A rule covers all descendants, so none of them has managed children.
+    pub fn ignorable(&self, plan: &Plan) -> Vec<ZnodePath> {
+        let mut changes = Vec::from_iter(&plan.changes);
+        changes.sort_unstable_by(|one, other| one.path().names().cmp(other.path().names()));
+        changes.dedup_by(|inner, outer| {
+            !matches!(outer, Change::Set { .. }) && inner.path().is_within(outer.path())
+        });
+
+        let tree = &self.desired.tree;
+        let has_no_children = |path: &&ZnodePath| {
+            tree.find(path)
+                .is_none_or(|id| tree.children(id).next().is_none())
+        };
+        let mut paths = Vec::from_iter(changes.into_iter().map(Change::path).filter(has_no_children));
+        paths.dedup_by(|inner, outer| inner.is_within(outer));
+        paths.into_iter().take(NAMED_MAX + 1).cloned().collect()
     }
 }

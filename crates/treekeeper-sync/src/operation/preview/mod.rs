@@ -9,8 +9,8 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::transactions::too_large_failure;
 use super::{Mode, Outcome, gates, planning};
-use crate::plan;
 use crate::plan::saved::PlanBase;
+use crate::plan::{self, Origins};
 
 /// Computes the plan, and the number of transactions that it would take.
 pub async fn show(
@@ -31,6 +31,9 @@ pub async fn show(
         run.receipt.needs_repair = deployment.options.mode == Mode::Plan
             && !plan.is_empty()
             && deployment.versions.is_already_deployed();
+        if run.receipt.origins.as_ref().is_some_and(Origins::has_drift) {
+            run.receipt.ignorable = deployment.ignorable(plan);
+        }
     }
     run.receipt.batches = plan::batches(plan, &progress.limits)
         .map_err(|too_large| End::Failed(too_large_failure(&too_large)))?;

@@ -170,6 +170,8 @@ pub struct Receipt {
     pub repository_on_drift: treekeeper_model::OnDrift,
     /// The origins of the plan's changes, if they are known.
     pub origins: Option<Origins>,
+    /// The first subtrees of a plan with drift that could be left to an application.
+    pub ignorable: Vec<ZnodePath>,
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version
     /// (`Mode::Plan` only).
     pub needs_repair: bool,

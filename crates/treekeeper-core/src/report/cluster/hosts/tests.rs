@@ -137,7 +137,7 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
         panic!("no rollout")
     };
     rollout.skipped = vec!["db-1".to_owned()];
-    let drift = crate::status::drift::Drift::Known(Default::default(), Vec::new());
+    let drift = crate::status::drift::Drift::Known(Default::default());
     let status = crate::status::reading::ReadingWithDrift::of(
         ReadingWithRecords::without_records(reading.clone()),
         drift,

@@ -51,15 +51,12 @@ fn json_drift_has_counts_or_is_null_when_unknown() {
             Timestamp::UNIX_EPOCH,
         )
     };
-    let known = report(Drift::Known(
-        Counts {
-            acl: 0,
-            create: 1,
-            set: 2,
-            delete: 3,
-        },
-        Vec::new(),
-    ));
+    let known = report(Drift::Known(Counts {
+        acl: 0,
+        create: 1,
+        set: 2,
+        delete: 3,
+    }));
     insta::assert_snapshot!(serde_json::to_value(&known.drift).unwrap(), @r#"{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1}"#);
     let unknown = report(Drift::Unknown(UnknownDrift::NoRepository));
     assert_eq!(
@@ -78,7 +75,7 @@ fn long_host_list_is_summarized_and_names_lagging_hosts() {
         .collect();
     let report = ReadingWithDrift::of(
         ReadingWithRecords::without_records(cluster("\"v1\"", &hosts)),
-        Drift::Known(Counts::default(), Vec::new()),
+        Drift::Known(Counts::default()),
         Timestamp::UNIX_EPOCH,
     );
     assert_eq!(

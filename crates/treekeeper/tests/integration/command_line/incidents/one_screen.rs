@@ -145,3 +145,58 @@ fn conflict_leaves_its_diff_to_the_plan() {
     assert!(!status.contains("= 77"), "{status}");
     assert!(fixture.run("plan").stdout.contains("= 77"));
 }
+
+const SHOP: &str = "/shop\n  /schema\n    fields = 1\n  /synonyms\n    words = 1\n";
+
+/// Returns the commands of all next steps.
+fn commands(fixture: &Fixture) -> Vec<String> {
+    let status = fixture.run("status --fetch -v").stdout;
+    let command = |step: &&str| Some(step.split('`').nth(1)?.strip_prefix("treekeeper ")?.to_owned());
+    rows(&status, "next").iter().filter_map(command).collect()
+}
+
+#[test]
+fn drift_precedes_the_next_commit_unless_its_sync_spares_the_drift() {
+    for (on_drift, tree, expected) in [
+        (
+            "overwrite",
+            SHOP.replace("words = 1", "words = 2"),
+            ["diff", "sync"],
+        ),
+        ("keep", SHOP.replace("words = 1", "words = 2"), ["sync", "diff"]),
+        ("keep", SHOP.replace("fields = 1", "fields = 2"), ["diff", "sync"]),
+        (
+            "overwrite",
+            SHOP.replace("fields = 1", "fields = 9"),
+            ["sync", "diff"],
+        ),
+    ] {
+        let settings = format!("on_drift = '{on_drift}'");
+        let fixture = Fixture::synced(&[("treekeeper.toml", &settings), ("shop.zk", SHOP)]);
+        fixture.run("set /shop/schema fields=9").expect(0);
+        assert_eq!(commands(&fixture), ["diff"]);
+
+        fixture.push_files(&[("treekeeper.toml", &settings), ("shop.zk", &tree)]);
+        assert_eq!(commands(&fixture), expected, "{on_drift}: {tree}");
+    }
+}
+
+#[test]
+fn znode_with_managed_children_is_never_offered_for_ignoring() {
+    let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
+    fixture.run("set /shop version=2").expect(0);
+    let hints = fixture.run("diff").stderr;
+    assert!(
+        hints.contains("capture") && hints.contains("--repair") && !hints.contains("ignore"),
+        "{hints}"
+    );
+
+    fixture.run("set /shop/schema fields=9").expect(0);
+    let hints = fixture.run("diff").stderr;
+    assert!(hints.contains(r#"`ignore = ["/shop/schema"]`"#), "{hints}");
+
+    for path in ["/shop/schema", "/shop/synonyms", "/shop"] {
+        fixture.session().delete(path);
+    }
+    assert!(!fixture.run("diff").stderr.contains("ignore"));
+}

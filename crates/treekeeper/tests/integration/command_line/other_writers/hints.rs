@@ -38,9 +38,9 @@ fn run_offered_sync(fixture: &Fixture, text: &str) {
 }
 
 #[test]
-fn repair_suggested_by_status_does_not_deploy_a_new_commit() {
+fn repair_suggested_by_diff_does_not_deploy_a_new_commit() {
     let fixture = in_conflict();
-    run_offered_sync(&fixture, &fixture.treekeeper.stdout(&["status"]));
+    run_offered_sync(&fixture, &fixture.run("diff").expect(0).stderr);
     assert_eq!(fixture.session().text("/app/a"), "deployed");
 }
 

@@ -87,7 +87,10 @@ pub(crate) fn recipients(
             Some(events) => events.iter().copied().collect(),
             None => Event::VARIANTS.iter().copied().collect(),
         };
-        let interest = Subscription::Events(events);
+        let interest = match channel {
+            Channel::Slack(_) => Subscription::Chat(events),
+            _ => Subscription::Events(events),
+        };
         recipients.push(Recipient {
             sink: Sink { name, interest },
             channel,

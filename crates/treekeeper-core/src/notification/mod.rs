@@ -5,6 +5,7 @@
 //! This module sends nothing itself.
 
 mod attempts;
+mod chat;
 mod news;
 mod outbox;
 mod status;
@@ -19,7 +20,7 @@ pub use attempts::{DeliveryAttempts, DeliveryOutcome};
 pub use news::News;
 pub use outbox::{Content, Message, OUTBOX_PATH, Observed, Outbox, Sink, Subscription};
 pub use status::{CommitStatus, Progress, Until};
-pub use text::{Notification, chat_text};
+pub use text::{Notification, chat_text, with_subjects};
 
 /// An event that triggers a notification.
 #[derive(
@@ -74,6 +75,23 @@ pub enum Event {
     StageStuck,
     /// ZooKeeper was restored from an older copy, so automatic syncs and self-healing are paused.
     Restored,
+}
+
+/// The part of an event in the story of a failure, which a chat gets as one message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Part {
+    /// An event that always has a message of its own.
+    Alone,
+    /// A failure whose stop or rollback has not finished. Only chats get it.
+    EarlyFailure,
+    /// A failure whose response has finished.
+    Failure {
+        /// Whether the early message has said everything except for the rollback.
+        is_repeat: bool,
+    },
+    AutomaticRollback,
+    /// The deployment that a `rolled-back` event reports too.
+    Return,
 }
 
 /// The longest text of a message, in characters.

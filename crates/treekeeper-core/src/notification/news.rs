@@ -13,7 +13,7 @@ use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::verdicts::{self, VerdictEvent};
-use super::{Event, TEXT_MAX, shown};
+use super::{Event, Part, TEXT_MAX, shown};
 use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
 use crate::report::status::capitalized;
@@ -37,6 +37,9 @@ pub struct News {
     /// The commands in the text, to which the sender adds its options.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandSpan>,
+    /// The commits in the text of a chat's message, to which the sender adds their subjects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub named: Vec<String>,
 }
 
 /// The state of a cluster that was last notified.
@@ -96,11 +99,8 @@ impl News {
         {
             text = text.words(&format!(" The change comes from {origin}."));
         }
-        if event == Event::RolledBack
-            && status.verdict().map(|verdict| &verdict.commit) == commit
-            && let Some(clause) = status.overwritten_by_rollback()
-        {
-            text = text.words(&format!(" {}.", capitalized(&clause)));
+        if event == Event::RolledBack {
+            text = text.words(&overwritten(status, commit.map(Revision::as_str)));
         }
         if (event == Event::Stopped || (event == Event::DeploymentFailed && is_live))
             && let Some(step) = status.steps().first()
@@ -112,6 +112,7 @@ impl News {
             text: text.to_string(),
             commit: commit.map(ToString::to_string),
             commands: text.spans().to_vec(),
+            named: Vec::new(),
         }
     }
 
@@ -123,63 +124,53 @@ impl News {
 
 impl NotifiedState {
     /// Returns the new events in a status, and records them as notified.
-    pub(super) fn news(&mut self, report: &ClusterStatus, now: Timestamp) -> Vec<News> {
+    pub(super) fn news(&mut self, report: &ClusterStatus, now: Timestamp) -> Vec<(News, Part)> {
         // Without a reading of the cluster, no event can be known to start or end.
         if report.observed_at().is_none() {
             return Vec::new();
         }
 
         let mut news = Vec::new();
-        let mut add = |event, text: Phrase, commit: Option<&Revision>| {
-            news.push(News::new(event, text, commit, report))
+        let alone = |event, text: String, commit: Option<&Revision>| {
+            (News::new(event, text.into(), commit, report), Part::Alone)
         };
 
         if let Some(text) = self.of_restore(report) {
-            add(Event::Restored, text.into(), report.commit());
+            news.push(alone(Event::Restored, text, report.commit()));
         }
 
         // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
         // notified too.
         for (event, holds, text) in lasting(report, now) {
             match holds {
-                Some(true) if self.lasting.insert(event) => add(event, text.into(), report.commit()),
+                Some(true) if self.lasting.insert(event) => news.push(alone(event, text, report.commit())),
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
-                    add(
-                        Event::Resumed,
-                        "The cluster is no longer stopped.".into(),
-                        report.commit(),
-                    );
+                    let text = "The cluster is no longer stopped.".to_owned();
+                    news.push(alone(Event::Resumed, text, report.commit()));
                 }
                 _ => {}
             }
         }
 
-        for (event, text, commit) in self.of_promotion(report) {
-            add(event, text, Some(commit));
-        }
+        news.extend(self.of_verdicts(report));
+        news.extend(self.of_stage(report).into_iter().map(|news| (news, Part::Alone)));
 
         let deployed = report.commit().map(ToString::to_string);
         let allowed = self.of_allowances(report);
         if deployed.is_some() && (self.commit != deployed || allowed.is_some()) {
             self.commit.clone_from(&deployed);
             self.refused = None;
-            let text = format!(
-                "Deployed {}.{}{}",
-                short(report.commit()),
-                returned_changes(report),
-                allowed.unwrap_or_default()
-            );
-            add(Event::Synced, text.into(), report.commit());
+            news.push(deployment(report, &allowed.unwrap_or_default()));
         }
         for text in self.of_steps(report) {
-            add(Event::AfterSyncFailed, text.into(), report.commit());
+            news.push(alone(Event::AfterSyncFailed, text, report.commit()));
         }
 
         if let Some(refused) = refusal(report)
             && self.refused.as_ref() != Some(&refused)
         {
             self.refused = Some(refused);
-            add(Event::Refused, report.sentence().into(), report.target());
+            news.push(alone(Event::Refused, report.sentence(), report.target()));
         }
 
         if let Some(hosts) = report.convergence()
@@ -192,11 +183,11 @@ impl NotifiedState {
                 1 => format!("The host is at {}.", short(report.commit())),
                 hosts => format!("All {hosts} hosts are at {}.", short(report.commit())),
             };
-            add(Event::Converged, text.into(), report.commit());
+            news.push(alone(Event::Converged, text, report.commit()));
         }
 
         if let Some(text) = self.failing(report) {
-            add(Event::HostFailed, text.into(), report.commit());
+            news.push(alone(Event::HostFailed, text, report.commit()));
         }
         news
     }
@@ -225,62 +216,71 @@ impl NotifiedState {
         })
     }
 
-    /// Returns the new events of verdicts and approvals, and records them as notified.
-    fn of_promotion<'a>(&mut self, report: &'a ClusterStatus) -> Vec<(Event, Phrase, &'a Revision)> {
-        let mut news = Vec::new();
-        if let Some(events) = verdicts::events(report) {
-            let notified = self
-                .verdicts
-                .replace(events.iter().map(|it| it.key.clone()).collect());
-            let latest = report.verdict().map(|it| it.since);
-            let failed = self.failed;
-            // Without a record of earlier notifications, older failures are not reported.
-            let is_new = |derived: &VerdictEvent| match (&notified, failed) {
-                (Some(notified), _) => !notified.contains(&derived.key),
-                // Release 0.3.0 stored only when the last failed watch began, and whether its rollback was
-                // notified.
-                (None, Some((since, is_back))) if since == derived.since => {
-                    derived.event == Event::RolledBack && !is_back
-                }
-                (None, _) => Some(derived.since) >= latest,
-            };
-            for derived in events.into_iter().filter(is_new) {
-                // Keep the record in the format of 0.3.0 up to date too.
-                if derived.event != Event::VerdictOverdue {
-                    self.failed = self
-                        .failed
-                        .max(Some((derived.since, derived.event == Event::RolledBack)));
-                }
-                news.push((derived.event, derived.text.into(), derived.commit));
+    /// Returns the new events of verdicts, and records them as notified.
+    fn of_verdicts(&mut self, report: &ClusterStatus) -> Vec<(News, Part)> {
+        let Some(events) = verdicts::events(report) else {
+            return Vec::new();
+        };
+        let notified = self
+            .verdicts
+            .replace(events.iter().map(|it| it.key.clone()).collect());
+        let latest = report.verdict().map(|it| it.since);
+        let failed = self.failed;
+        // Without a record of earlier notifications, older failures are not reported.
+        let is_new = |derived: &VerdictEvent| match (&notified, failed) {
+            (Some(notified), _) => !notified.contains(&derived.key),
+            // Release 0.3.0 stored only when the last failed watch began, and whether its rollback was notified.
+            (None, Some((since, is_back))) if since == derived.since => {
+                derived.event == Event::RolledBack && !is_back
             }
+            (None, _) => Some(derived.since) >= latest,
+        };
+
+        let mut news = Vec::new();
+        for derived in events.into_iter().filter(is_new) {
+            // Keep the record in the format of 0.3.0 up to date too.
+            if derived.event != Event::VerdictOverdue && derived.part != Part::EarlyFailure {
+                self.failed = self
+                    .failed
+                    .max(Some((derived.since, derived.event == Event::RolledBack)));
+            }
+            let part = match derived.part {
+                Part::Failure { is_repeat } => Part::Failure {
+                    is_repeat: is_repeat && notified.iter().any(|keys| keys.contains(&derived.early_key())),
+                },
+                part => part,
+            };
+            let text = derived.text.into();
+            news.push((News::new(derived.event, text, Some(derived.commit), report), part));
+        }
+        news
+    }
+
+    /// Returns the new events of the cluster's stage, and records them as notified. Every cluster records them, so
+    /// that no other cluster repeats them while the sender is down.
+    fn of_stage(&mut self, report: &ClusterStatus) -> Vec<News> {
+        let Some(stage) = &report.known.stage_news else {
+            return Vec::new();
+        };
+        let unapproved = if self.unapproved == stage.unapproved {
+            None
+        } else {
+            stage.unapproved.as_ref()
+        };
+        self.unapproved = stage.unapproved.clone().or(self.unapproved.take());
+        let was_stuck = std::mem::replace(&mut self.is_stuck, stage.stuck.is_some());
+        if !stage.is_sender {
+            return Vec::new();
         }
 
-        // Every cluster records the stage's events, so that no other cluster repeats them while the sender is down.
-        if let Some(stage) = &report.known.stage_news {
-            let unapproved = if self.unapproved == stage.unapproved {
-                None
-            } else {
-                stage.unapproved.as_ref()
-            };
-            self.unapproved = stage.unapproved.clone().or(self.unapproved.take());
-            let was_stuck = std::mem::replace(&mut self.is_stuck, stage.stuck.is_some());
-
-            if stage.is_sender {
-                if let Some(commit) = unapproved {
-                    news.push((
-                        Event::ApprovalRequired,
-                        approval_required(&stage.stage, commit),
-                        commit,
-                    ));
-                }
-                if !was_stuck && let Some((commit, cluster)) = &stage.stuck {
-                    news.push((
-                        Event::StageStuck,
-                        stage_stuck(&stage.stage, commit, cluster),
-                        commit,
-                    ));
-                }
-            }
+        let mut news = Vec::new();
+        if let Some(commit) = unapproved {
+            let text = approval_required(&stage.stage, commit);
+            news.push(News::new(Event::ApprovalRequired, text, Some(commit), report));
+        }
+        if !was_stuck && let Some((commit, cluster)) = &stage.stuck {
+            let text = stage_stuck(&stage.stage, commit, cluster);
+            news.push(News::new(Event::StageStuck, text, Some(commit), report));
         }
         news
     }
@@ -336,6 +336,40 @@ impl NotifiedState {
             .collect();
         self.failing = failing.iter().map(|host| host.name.clone()).collect();
         (!new.is_empty()).then(|| format!("Failed: {}.", listed(&new, NAMED_MAX)))
+    }
+}
+
+/// Returns the event of a new deployment, which may be a rollback.
+fn deployment(status: &ClusterStatus, allowed: &str) -> (News, Part) {
+    let undone = status.known.state().and_then(|state| state.undone_deployment());
+    let text = match undone.zip(verdicts::pin(status)) {
+        Some((undone, pin)) if pin.commit == undone.at => {
+            verdicts::by_hand(&undone.commit, pin) + &overwritten(status, Some(undone.commit.as_str()))
+        }
+        _ => format!("Deployed {}.", short(status.commit())),
+    };
+    let warnings = returned_changes(status) + allowed;
+
+    let verdict = undone.and_then(|undone| status.reading()?.ledger()?.verdict(&undone.commit));
+    let is_return = warnings.is_empty() && verdict.is_some_and(|it| it.state == VerdictState::Failed);
+    (
+        News::new(Event::Synced, (text + &warnings).into(), status.commit(), status),
+        if is_return { Part::Return } else { Part::Alone },
+    )
+}
+
+/// Returns the sentence about the other clients' writes that the rollback from a commit has overwritten, if any.
+pub(super) fn overwritten(status: &ClusterStatus, commit: Option<&str>) -> String {
+    let undone = status.known.state().and_then(|state| state.undone_deployment());
+    let mut left = undone
+        .map(|undone| &undone.commit)
+        .into_iter()
+        .chain(status.verdict().map(|verdict| &verdict.commit));
+    match status.overwritten_by_rollback() {
+        Some(clause) if left.any(|left| Some(left.as_str()) == commit) => {
+            format!(" {}.", capitalized(&clause))
+        }
+        _ => String::new(),
     }
 }
 

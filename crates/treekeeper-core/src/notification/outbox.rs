@@ -1,20 +1,25 @@
 //! The outbox: the undelivered messages, and the state that was last notified.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
 
 use super::news::NotifiedState;
 use super::status::statuses;
-use super::{CommitStatus, Event, News, Until};
+use super::{CommitStatus, Event, News, Part, Until, chat};
 use crate::status::ClusterStatus;
 
 /// The znode of the outbox.
 pub const OUTBOX_PATH: &str = "/treekeeper/outbox";
 /// The most queued messages; beyond that, the oldest is dropped. A full outbox is far below the size limit of a znode.
 const MESSAGES_MAX: usize = 200;
+
+/// How long a failure waits for its rollback. With the lookup of its subjects, it is sent within ten seconds.
+const HOLD: SignedDuration = SignedDuration::from_secs(8);
 
 /// A recipient of notifications.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +32,10 @@ pub struct Sink {
 /// The notifications that a sink subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subscription {
+    /// One message for each of these events.
     Events(BTreeSet<Event>),
+    /// The same for people, who get one message for a failure and its automatic rollback.
+    Chat(BTreeSet<Event>),
     Commits(Until),
 }
 
@@ -41,6 +49,19 @@ pub struct Message {
     /// When the event was observed; RFC 3339.
     pub at: String,
     pub content: Content,
+    /// Until when a failure waits for its rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_until: Option<Timestamp>,
+}
+
+impl Message {
+    /// Returns how long the message must still wait. A longer time than the hold comes from another clock.
+    pub fn hold(&self, now: Timestamp) -> Duration {
+        let left = self.held_until.map(|until| until.duration_since(now));
+        left.filter(|left| *left <= HOLD)
+            .and_then(|left| left.try_into().ok())
+            .unwrap_or_default()
+    }
 }
 
 /// The content of a message.
@@ -102,7 +123,7 @@ impl Outbox {
         // success.
         let until = sinks.iter().find_map(|sink| match sink.interest {
             Subscription::Commits(until) => Some(until),
-            Subscription::Events(_) => None,
+            Subscription::Events(_) | Subscription::Chat(_) => None,
         });
         let statuses = until.map(|until| statuses(&mut self.status, report, until));
         if before == (self.notified.clone(), self.status.clone()) {
@@ -110,18 +131,25 @@ impl Outbox {
         }
 
         self.number += 1;
-        let at = utc(now);
         for sink in sinks {
             match &sink.interest {
                 Subscription::Events(events) => {
-                    for news in news.iter().filter(|news| events.contains(&news.event)) {
-                        let event = format!("{}-{nonce}", news.event.into_str());
-                        self.add(&sink.name, &event, &at, Content::News(news.clone()));
+                    let is_selected = |(news, part): &&(News, Part)| {
+                        events.contains(&news.event) && *part != Part::EarlyFailure
+                    };
+                    for (news, part) in news.iter().filter(is_selected) {
+                        self.add_news(&sink.name, news.clone(), *part, nonce, now);
+                    }
+                }
+                Subscription::Chat(events) => {
+                    let withdraw = |commit: Option<&str>| self.withdraw(&sink.name, commit, now);
+                    for (news, part) in chat::messages(&news, events, report, withdraw) {
+                        self.add_news(&sink.name, news, part, nonce, now);
                     }
                 }
                 Subscription::Commits(_) => {
                     for status in statuses.iter().flatten() {
-                        self.replace(&sink.name, status, &at);
+                        self.replace(&sink.name, status, now);
                     }
                 }
             }
@@ -133,23 +161,43 @@ impl Outbox {
         Observed::News { dropped }
     }
 
-    fn add(&mut self, to: &str, event: &str, at: &str, content: Content) {
-        self.messages.push(Message {
+    fn message(&self, to: &str, event: &str, now: Timestamp, content: Content) -> Message {
+        Message {
             id: format!("{}-{event}", self.number),
             to: to.to_owned(),
-            at: at.to_owned(),
+            at: utc(now),
             content,
+            held_until: None,
+        }
+    }
+
+    fn add_news(&mut self, to: &str, news: News, part: Part, nonce: &str, now: Timestamp) {
+        let event = format!("{}-{nonce}", news.event.into_str());
+        self.messages.push(Message {
+            held_until: (part == Part::EarlyFailure).then(|| now + HOLD),
+            ..self.message(to, &event, now, Content::News(news))
         });
     }
 
+    /// Removes the failure of a commit that waits for its rollback, and returns whether there was one.
+    fn withdraw(&mut self, to: &str, commit: Option<&str>, now: Timestamp) -> bool {
+        let is_waiting = |message: &mut Message| {
+            message.to == to
+                && !message.hold(now).is_zero()
+                && matches!(&message.content, Content::News(news) if news.commit.as_deref() == commit)
+        };
+        self.messages.extract_if(.., is_waiting).count() > 0
+    }
+
     /// Queues a commit status, replacing an older undelivered status of the same commit.
-    fn replace(&mut self, to: &str, status: &CommitStatus, at: &str) {
+    fn replace(&mut self, to: &str, status: &CommitStatus, now: Timestamp) {
         let is_older =
             |content: &Content| matches!(content, Content::Status(old) if old.commit == status.commit);
         self.messages
             .retain(|message| message.to != to || !is_older(&message.content));
         let event = format!("{:.12}", status.commit);
-        self.add(to, &event, at, Content::Status(status.clone()));
+        self.messages
+            .push(self.message(to, &event, now, Content::Status(status.clone())));
     }
 
     /// Returns the queued messages for a sink, oldest first.

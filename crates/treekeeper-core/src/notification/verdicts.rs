@@ -1,9 +1,10 @@
 //! The events derived from a cluster's stored verdicts, so that no event is lost when the next commit follows at once.
 
 use treekeeper_model::Revision;
+use treekeeper_model::cluster::Pin;
 use treekeeper_sync::operation::Timestamp;
 
-use super::Event;
+use super::{Event, Part};
 use crate::promotion::{Cause, Verdict, VerdictState};
 use crate::status::ClusterStatus;
 
@@ -16,10 +17,22 @@ pub(super) struct VerdictEvent<'a> {
     pub commit: &'a Revision,
     /// When the watch began.
     pub since: Timestamp,
+    pub part: Part,
 }
+
+impl VerdictEvent<'_> {
+    /// Returns the key of the same verdict's early failure.
+    pub fn early_key(&self) -> String {
+        key(EARLY, self.commit, self.since)
+    }
+}
+
+/// The kind of event in the key of an early failure.
+const EARLY: &str = "failing";
 
 /// Returns all events of a cluster's verdicts, oldest first; `None` if it has none or they cannot be read.
 pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
+    let of_verdict = |verdict| of_verdict(verdict, pin(report));
     let Some(ledger) = report.reading().and_then(|it| it.ledger()) else {
         return report.verdict().map(of_verdict);
     };
@@ -41,28 +54,70 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
     )
 }
 
-fn of_verdict(verdict: &Verdict) -> Vec<VerdictEvent<'_>> {
+/// Returns the pin, which only a rollback by hand sets.
+pub(super) fn pin(report: &ClusterStatus) -> Option<&Pin> {
+    report.reading()?.cluster().pin()
+}
+
+/// Returns the sentence about the rollback that has set a pin.
+pub(super) fn by_hand(from: &Revision, pin: &Pin) -> String {
+    let why = pin
+        .reason
+        .as_ref()
+        .map(|reason| format!(": {}", reason.trim_end_matches('.')));
+    format!(
+        "Rolled back by hand from {from:.12} to {:.12}, by {}{}.",
+        pin.commit,
+        pin.by,
+        why.unwrap_or_default()
+    )
+}
+
+fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'a>> {
     let commit = &verdict.commit;
     let mut events = Vec::new();
-    let mut add = |key: &str, kind: Event, text: String| {
-        events.push(event(key, kind, text, commit, verdict.since));
+    let mut add = |key: &str, kind: Event, text: String, part: Part| {
+        events.push(VerdictEvent {
+            part,
+            ..event(key, kind, text, commit, verdict.since)
+        });
     };
 
-    // The outcome to report is not known until the response has finished.
-    if verdict.state == VerdictState::Failed && !verdict.is_responding() {
+    if verdict.state == VerdictState::Failed {
         let text = verdict.sentence_without_commits() + ".";
-        add("failed", Event::DeploymentFailed, text);
+        // The outcome to report is not known until the response has finished.
+        if verdict.is_responding() {
+            add(EARLY, Event::DeploymentFailed, text, Part::EarlyFailure);
+        } else {
+            let is_repeat = verdict.no_rollback.is_none() && verdict.left.is_empty();
+            add(
+                "failed",
+                Event::DeploymentFailed,
+                text,
+                Part::Failure { is_repeat },
+            );
+        }
         if let Some(to) = &verdict.rolled_back_to {
-            let text = format!("Rolled back from {commit:.12} to {to:.12}.");
-            add("back", Event::RolledBack, text);
+            match pin.filter(|pin| pin.commit == *to) {
+                Some(pin) => add("back", Event::RolledBack, by_hand(commit, pin), Part::Alone),
+                None => {
+                    let text = format!("Rolled back from {commit:.12} to {to:.12}.");
+                    add("back", Event::RolledBack, text, Part::AutomaticRollback);
+                }
+            }
             if let Some(why) = &verdict.still_unhealthy {
                 let text = format!("The cluster is still unhealthy after the rollback to {to:.12}: {why}.");
-                add("unhealthy", Event::DeploymentFailed, text);
+                add("unhealthy", Event::DeploymentFailed, text, Part::Alone);
             }
         }
     }
     if verdict.overdue {
-        add("overdue", Event::VerdictOverdue, verdict.sentence() + ".");
+        add(
+            "overdue",
+            Event::VerdictOverdue,
+            verdict.sentence() + ".",
+            Part::Alone,
+        );
     }
     events
 }
@@ -74,12 +129,16 @@ fn event<'a>(
     commit: &'a Revision,
     since: Timestamp,
 ) -> VerdictEvent<'a> {
-    let key = format!("{kind} {commit:.12} {}", since.as_millisecond());
     VerdictEvent {
-        key,
+        key: key(kind, commit, since),
         event,
         text,
         commit,
         since,
+        part: Part::Alone,
     }
+}
+
+fn key(kind: &str, commit: &Revision, since: Timestamp) -> String {
+    format!("{kind} {commit:.12} {}", since.as_millisecond())
 }

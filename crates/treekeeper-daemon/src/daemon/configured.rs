@@ -160,6 +160,7 @@ fn cluster(
         connection: connection.clone(),
         cluster: settings.cluster_name(),
         recipients: settings.recipients(&repository)?,
+        repository: repository.clone(),
     };
 
     let mut syncer = settings.syncer(connection, None, actor())?;

@@ -18,10 +18,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::http::{Authorities, Client};
 use treekeeper_app::progress::NOTE;
+use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_app::zk::{SessionOptions, ZkError};
 use treekeeper_core::notification::{
-    CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
+    CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink, with_subjects,
 };
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::hint::Invocation;
@@ -46,6 +47,8 @@ pub struct NotifierSettings {
     pub recipients: Vec<Recipient>,
     /// How the readers of notifications reach the cluster.
     pub invocation: Invocation,
+    /// The source of the subjects of commits.
+    pub repository: Repository,
 }
 
 /// Sends notifications until `cancel` is cancelled. Messages in flight when the settings change are sent again.
@@ -74,6 +77,7 @@ struct Notifier {
     /// The cluster's name.
     cluster: String,
     invocation: Invocation,
+    repository: Repository,
     recipients: Vec<RecipientState>,
     client: Client,
     started: Instant,
@@ -93,6 +97,15 @@ struct RecipientState {
     status: Option<CommitStatus>,
 }
 
+impl RecipientState {
+    /// Returns when a message may be sent. Like `now`, that is measured from the start of the notifier.
+    fn due_at(&self, message: &Message, now: Duration) -> Duration {
+        self.attempts
+            .due_at(&message.id)
+            .max(now + message.hold(Timestamp::now()))
+    }
+}
+
 /// The result of a delivery, with the recipient's index and the message.
 type Delivery = (usize, Message, SendResult);
 
@@ -104,6 +117,7 @@ impl Notifier {
             cluster,
             recipients,
             invocation,
+            repository,
         } = settings;
         let state = |recipient| RecipientState {
             recipient,
@@ -116,6 +130,7 @@ impl Notifier {
             connection,
             cluster,
             invocation,
+            repository,
             recipients: recipients.into_iter().map(state).collect(),
             client: Client::new(Authorities::System, ANSWER_MAX),
             started: Instant::now(),
@@ -171,7 +186,7 @@ impl Notifier {
                 .store
                 .iter()
                 .flat_map(|store| store.outbox().waiting(&state.recipient.sink.name));
-            waiting.map(|message| state.attempts.due_at(&message.id))
+            waiting.map(|message| state.due_at(message, now))
         });
         let due = due
             .filter(|at| *at > now)
@@ -246,7 +261,7 @@ impl Notifier {
             if !state.attempts.is_open() || state.is_busy {
                 continue;
             }
-            let next = waiting().find(|message| state.attempts.due_at(&message.id) <= now);
+            let next = waiting().find(|message| state.due_at(message, now) <= now);
             let Some(message) = next.cloned() else {
                 continue;
             };
@@ -270,12 +285,17 @@ impl Notifier {
             let channel = state.recipient.channel.clone();
             let cluster = self.cluster.clone();
             let client = self.client.clone();
-            let mut message = message;
-            // Add `--server` and `--cluster` to the commands that the text suggests.
-            if let Content::News(news) = &mut message.content {
-                news.text = self.invocation.complete(&news.phrase()).to_string();
-            }
+            let invocation = self.invocation.clone();
+            let repository = self.repository.clone();
             sending.spawn(async move {
+                let mut message = message;
+                if let Content::News(news) = &mut message.content {
+                    let subjects = repository.subjects(news.named.clone()).await;
+                    // Add `--server` and `--cluster` to the commands that the text suggests.
+                    news.text = invocation
+                        .complete(&with_subjects(&news.phrase(), &subjects))
+                        .to_string();
+                }
                 let sent = send::send(&channel, &message, &cluster, &client).await;
                 (index, message, sent)
             });

@@ -1,5 +1,6 @@
 //! The daemon, its API and its notifications.
 
+mod chat;
 mod dashboard;
 mod dead_daemon;
 pub(super) mod notifications;

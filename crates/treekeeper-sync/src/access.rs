@@ -14,6 +14,9 @@ use treekeeper_model::{from_hex, hex, hmac};
 
 /// The prefix of every token, so that people and secret scanners recognise it.
 pub const PREFIX: &str = "tk_";
+/// The header in which a daemon tells callers their role.
+pub const ROLE_HEADER: &str = "treekeeper-role";
+
 /// Begins the optional last field of a token's line.
 const STAGES: &str = "stages=";
 
@@ -44,6 +47,16 @@ pub enum Role {
     Operator,
     /// Also resume, roll back, unpin, promote, and override refusals.
     Admin,
+}
+
+impl Role {
+    /// Returns the role with this name.
+    pub fn named(name: &str) -> Option<Role> {
+        Role::VARIANTS
+            .iter()
+            .copied()
+            .find(|role| role.into_str() == name)
+    }
 }
 
 /// The owner of a token, with their roles.
@@ -294,10 +307,7 @@ fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
         return Err(TokenFileError::Stages);
     }
     check_name(name)?;
-    let role = Role::VARIANTS
-        .iter()
-        .copied()
-        .find(|known| known.into_str() == role);
+    let role = Role::named(role);
     let holder = role
         .and_then(|role| TokenHolder::new(name.to_owned(), vec![(role, stages)]))
         .ok_or(TokenFileError::Role)?;

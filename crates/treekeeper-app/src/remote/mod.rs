@@ -18,6 +18,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::code::Code;
 use treekeeper_model::{phrase, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
+use treekeeper_sync::access::{ROLE_HEADER, Role};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Failure;
 
@@ -57,6 +58,8 @@ pub struct RemoteOptions {
     pub authorities: Authorities,
     /// Allows sending the token in the clear to another machine.
     pub allow_plaintext: bool,
+    /// Called with the role that a response says the caller has.
+    pub on_role: fn(Role),
 }
 
 /// A client of one daemon.
@@ -68,6 +71,7 @@ pub struct DaemonClient {
     token_file: Option<PathBuf>,
     /// The path of the API.
     base: String,
+    on_role: fn(Role),
 }
 
 /// The body of a daemon's error response.
@@ -110,6 +114,7 @@ impl DaemonClient {
             address,
             token: token.transpose()?,
             token_file: options.token_file,
+            on_role: options.on_role,
         })
     }
 
@@ -211,6 +216,11 @@ impl DaemonClient {
             }
             tokio::time::sleep(POLL_MIN).await;
         };
+
+        let role = reply.headers().get(ROLE_HEADER);
+        if let Some(role) = role.and_then(|role| Role::named(role.to_str().ok()?)) {
+            (self.on_role)(role);
+        }
 
         match self.parsed::<Value>(&reply) {
             // A reply with the action's audit entry, or one per cluster, is a result whatever its status.

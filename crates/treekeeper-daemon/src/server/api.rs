@@ -77,10 +77,11 @@ pub(super) async fn output(
     let parsed = command.ok().and_then(|command| {
         let query: ClusterQuery = serde_json::from_str(&command.query).ok()?;
         let view: View = serde_json::from_str(&command.view).ok()?;
-        let reader: Invocation = match &command.reader {
+        let mut reader: Invocation = match &command.reader {
             Some(reader) => serde_json::from_str(reader).ok()?,
             None => Invocation::default(),
         };
+        reader.set_role(caller.role());
         Some((query, view, reader))
     });
     let Some((query, view, reader)) = parsed else {

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
 use treekeeper_app::Problem;
 use treekeeper_model::remedy::Retry;
-use treekeeper_sync::access::{AccessDenial, PREFIX, Role, TokenHash, TokenHolder, judge};
+use treekeeper_sync::access::{AccessDenial, PREFIX, ROLE_HEADER, Role, TokenHash, TokenHolder, judge};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::remedies::{Command, sentence};
 
@@ -102,6 +102,18 @@ pub(super) struct Caller {
 }
 
 impl Caller {
+    /// Returns the role that the caller has wherever the request applies.
+    pub(super) fn role(&self) -> Role {
+        self.holder.as_ref().map_or(Role::Viewer, |holder| {
+            holder
+                .limits
+                .iter()
+                .map(|(role, _)| *role)
+                .min()
+                .unwrap_or(holder.role)
+        })
+    }
+
     /// Returns whether the caller has any role in a stage; `None` stands for a cluster without one.
     pub(super) fn sees(&self, stage: Option<&str>) -> bool {
         self.holder
@@ -157,6 +169,8 @@ pub(super) async fn admit(
         policy,
         AccessPolicy::Readers | AccessPolicy::Form(_) | AccessPolicy::May(_)
     ) {
+        let role = HeaderValue::from_static(caller.role().into_str());
+        response.headers_mut().insert(ROLE_HEADER, role);
         // The caller may read, so an error page can include the navigation.
         response.extensions_mut().insert(caller);
     }

@@ -37,6 +37,9 @@ pub struct CommandSpan {
     /// The offset of its opening backtick, in bytes.
     at: usize,
     arguments: CommandLine,
+    /// The least role that may run it through a daemon, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    role: Option<String>,
 }
 
 impl CommandLine {
@@ -123,37 +126,65 @@ impl Phrase {
     pub fn command(mut self, arguments: CommandLine) -> Phrase {
         let at = self.text.len();
         self.text += &format!("`{arguments}`");
-        self.commands.push(CommandSpan { at, arguments });
+        self.commands.push(CommandSpan {
+            at,
+            arguments,
+            role: None,
+        });
+        self
+    }
+
+    /// Records the role that the last command needs.
+    pub fn needing(mut self, role: &str) -> Phrase {
+        if let Some(last) = self.commands.last_mut() {
+            last.role = Some(role.to_owned());
+        }
         self
     }
 
     /// Appends another phrase.
     pub fn then(self, other: &Phrase) -> Phrase {
-        self.then_mapped(other, CommandLine::clone)
+        self.then_mapped(other, CommandLine::clone, |_| false)
     }
 
-    /// Appends another phrase, with each of its commands changed.
-    pub fn then_mapped(mut self, other: &Phrase, change: impl Fn(&CommandLine) -> CommandLine) -> Phrase {
-        for (words, command) in other.parts() {
+    /// Appends another phrase, with each of its commands changed, and with a note if its reader `lacks` the role.
+    pub fn then_mapped(
+        mut self,
+        other: &Phrase,
+        change: impl Fn(&CommandLine) -> CommandLine,
+        lacks: impl Fn(&str) -> bool,
+    ) -> Phrase {
+        for (words, span) in other.spanned_parts() {
             self = self.words(words);
-            if let Some(command) = command {
-                self = self.command(change(command));
-            }
+            let Some(span) = span else { continue };
+            self = self.command(change(&span.arguments));
+            self = match &span.role {
+                Some(role) if lacks(role) => self.words(&format!(" (needs the {role} role)")),
+                Some(role) => self.needing(role),
+                None => self,
+            };
         }
         self
     }
 
     /// Returns each stretch of plain text with the command that follows it.
     pub fn parts(&self) -> Vec<(&str, Option<&CommandLine>)> {
+        let parts = self.spanned_parts().into_iter();
+        parts
+            .map(|(words, span)| (words, span.map(|span| &span.arguments)))
+            .collect()
+    }
+
+    fn spanned_parts(&self) -> Vec<(&str, Option<&CommandSpan>)> {
         let mut parts = Vec::new();
         let mut done = 0;
-        for CommandSpan { at, arguments } in &self.commands {
+        for span @ CommandSpan { at, arguments, .. } in &self.commands {
             // A stored span may not match its text.
             let spelled = format!("`{arguments}`");
             if let Some(words) = self.text.get(done..*at)
                 && self.text[*at..].starts_with(&spelled)
             {
-                parts.push((words, Some(arguments)));
+                parts.push((words, Some(span)));
                 done = at + spelled.len();
             }
         }
@@ -200,7 +231,8 @@ mod tests {
             "`treekeeper stop` {}",
             "/a`b c"
         );
-        let completed = Phrase::default().then_mapped(&phrase, |command| command.clone().with("-v"));
+        let completed =
+            Phrase::default().then_mapped(&phrase, |command| command.clone().with("-v"), |_| false);
         assert_eq!(
             &*completed,
             "`treekeeper stop` {} has it: `treekeeper blame '/a`b c' -v`."

@@ -100,7 +100,10 @@ impl Step {
     pub fn phrase_with(&self, name: impl Fn(&str) -> String) -> Phrase {
         let description = Phrase::from(self.description(name));
         match self.command() {
-            Some(command) => description.words(": ").command(command),
+            Some(command) => description
+                .words(": ")
+                .command(command)
+                .needing(self.role().into_str()),
             None => description,
         }
     }

@@ -101,6 +101,7 @@ impl ServerArgs {
             }
             .settings_without_cluster()?
             .allows_plaintext(),
+            on_role: |role| hints::add(|reader| reader.set_role(role)),
         })?;
 
         hints::add(|reader| {

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{CommandLine, Phrase};
+use treekeeper_sync::access::Role;
 
 /// The commands that a daemon can run.
 const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan \
@@ -26,6 +27,9 @@ pub struct Invocation {
     options: Vec<(Scope, String, Option<String>)>,
     /// The saved plan that is being applied.
     plan_file: Option<String>,
+    /// The reader's role in a daemon; `None` if the commands do not go through one.
+    #[serde(skip)]
+    role: Option<Role>,
 }
 
 /// The commands that an option is added to.
@@ -73,6 +77,11 @@ impl Invocation {
         self.plan_file = Some(file);
     }
 
+    /// Sets the role that a daemon gives the reader.
+    pub fn set_role(&mut self, role: Role) {
+        self.role = Some(role);
+    }
+
     /// Returns a command with the options that apply to it.
     pub fn command(&self, bare: &CommandLine) -> CommandLine {
         let is_in = |names: &str| names.split(' ').any(|name| name == bare.name());
@@ -107,9 +116,10 @@ impl Invocation {
         line
     }
 
-    /// Returns a phrase with the options added to each of its commands.
+    /// Returns a phrase with the options added to each of its commands, and with the roles that the reader lacks.
     pub fn complete(&self, phrase: &Phrase) -> Phrase {
-        Phrase::default().then_mapped(phrase, |command| self.command(command))
+        let lacks = |needed: &str| self.role.is_some_and(|role| Some(role) < Role::named(needed));
+        Phrase::default().then_mapped(phrase, |command| self.command(command), lacks)
     }
 
     /// Returns only the options of these scopes.
@@ -122,6 +132,7 @@ impl Invocation {
                 .cloned()
                 .collect(),
             plan_file: None,
+            role: self.role,
         }
     }
 

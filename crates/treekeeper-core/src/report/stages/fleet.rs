@@ -201,7 +201,7 @@ impl FleetReport {
     }
 
     /// Returns the view as text; safe to print.
-    pub fn text(&self) -> String {
+    pub fn text(&self, reader: &Invocation) -> String {
         let width = self
             .clusters()
             .map(|cluster| cluster.name.len())
@@ -241,7 +241,7 @@ impl FleetReport {
                 lines.extend(
                     cluster
                         .first_step()
-                        .map(|step| format!("    next: {}", step.phrase())),
+                        .map(|step| format!("    next: {}", reader.complete(&step.phrase()))),
                 );
             }
             lines.push(String::new());

@@ -3,6 +3,7 @@
 use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, printable, utc};
+use treekeeper_sync::access::Role;
 
 use super::sentence::UNSIGNED_STOP;
 use crate::observation::DaemonPresence;
@@ -42,6 +43,8 @@ pub struct HoldRow {
     pub reason: Option<String>,
     /// The command that lifts the hold.
     pub command: Option<CommandLine>,
+    /// The least role that may run the command through a daemon.
+    pub role: Role,
 }
 
 impl ClusterStatus {
@@ -256,6 +259,7 @@ impl ClusterStatus {
             author: None,
             reason: None,
             command: next::lifting(condition).and_then(|step| step.command()),
+            role: next::lifting(condition).map_or(Role::Viewer, |step| step.role()),
         };
         let signed = |label, scope: &str, by: &str, at: &str, reason: &Option<String>| HoldRow {
             author: Some((by.to_owned(), at.to_owned())),

@@ -537,7 +537,9 @@ impl NextStep {
         if self.arguments.0.is_empty() {
             text
         } else {
-            text.words(": ").command(self.arguments.clone())
+            text.words(": ")
+                .command(self.arguments.clone())
+                .needing(&self.role)
         }
     }
 }

@@ -174,9 +174,12 @@ impl ClusterStatus {
                 } else {
                     "; to lift it: "
                 };
-                text = text.words(lift).command(reader.command(command));
+                text = text
+                    .words(lift)
+                    .command(command.clone())
+                    .needing(hold.role.into_str());
             }
-            row(hold.label, &text)
+            row(hold.label, &reader.complete(&text))
         };
         holds.iter().map(line).collect()
     }

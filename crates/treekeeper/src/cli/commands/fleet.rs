@@ -73,7 +73,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
     if global.json {
         print_ok(&report)?
     } else {
-        print_folded(&report.text())?
+        print_folded(&report.text(&hints::reader()))?
     }
     Ok(if options.exit_code {
         report.exit()

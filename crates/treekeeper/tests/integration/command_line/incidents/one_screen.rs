@@ -1,5 +1,7 @@
 //! Tests that `status` shows one decision, and leaves the rest to `-v`.
 
+use treekeeper_testkit::waiting::wait;
+
 use crate::support::fixture::Fixture;
 
 /// Returns a cluster whose second commit has failed its health check.
@@ -199,4 +201,48 @@ fn znode_with_managed_children_is_never_offered_for_ignoring() {
         fixture.session().delete(path);
     }
     assert!(!fixture.run("diff").stderr.contains("ignore"));
+}
+
+#[test]
+fn step_names_the_role_that_the_caller_lacks() {
+    let mut fixture = failed("stop");
+    let tokens = ["viewer", "operator", "admin"].map(|role| {
+        let token = fixture.token(&format!("{role} --role {role}"));
+        fixture.treekeeper.file(role, token)
+    });
+    let file = fixture.treekeeper.home().join("tokens");
+    fixture.configure(&format!(
+        "serve.tokens = {file:?}\n{}",
+        fixture.health("0s", "stop")
+    ));
+    fixture.start_daemon(&[]);
+
+    for (token, is_named) in tokens.iter().zip([true, true, false]) {
+        let options = format!(
+            "--server http://{} --token-file {}",
+            fixture.address(),
+            token.display()
+        );
+        for command in ["status", "fleet", "sync"] {
+            if command == "sync" && token.ends_with("viewer") {
+                continue;
+            }
+            let mut screen = String::new();
+            wait("the rollback", || {
+                let output = fixture.run(&format!("{command} {options}"));
+                screen = output.stdout + &output.stderr;
+                screen.contains("`treekeeper rollback")
+            });
+            for line in screen.lines() {
+                let is_for_admins =
+                    line.contains("`treekeeper rollback") || line.contains("`treekeeper resume");
+                assert_eq!(
+                    line.ends_with("` (needs the admin role)"),
+                    is_named && is_for_admins,
+                    "{screen}"
+                );
+            }
+        }
+    }
+    assert!(!fixture.run("status").stdout.contains("role"));
 }

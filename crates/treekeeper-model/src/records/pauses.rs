@@ -172,8 +172,16 @@ impl Pause {
         }
     }
 
-    fn origin(&self) -> String {
-        super::cluster::hold_origin(&self.by, &utc(self.at), self.reason.as_deref())
+    /// Describes the author, the start and the reason, as the words after the end; safe to print.
+    pub fn origin(&self) -> String {
+        let why = self.reason.as_ref().map(|reason| format!(": {reason}"));
+        printable(&format!(
+            "(set by {} at {}){}",
+            self.by,
+            utc(self.at),
+            why.unwrap_or_default()
+        ))
+        .into_owned()
     }
 }
 

@@ -21,6 +21,9 @@ use crate::status::{ClusterCondition, ClusterStatus, Condition, Health, HealthRe
 /// A cluster with its status.
 type MemberStatus<'a> = (&'a Member, ClusterStatus);
 
+/// The titles of the columns of the text.
+const TITLES: [&str; 5] = ["CLUSTER", "STATE", "COMMIT", "SYNC", "HEALTH"];
+
 /// All stages and clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FleetReport {
@@ -205,9 +208,14 @@ impl FleetReport {
         let width = self
             .clusters()
             .map(|cluster| cluster.name.len())
+            .chain([TITLES[0].len()])
             .max()
             .unwrap_or_default();
 
+        let row = |[name, state, commit, sync, health]: [&str; 5]| {
+            format!("  {name:width$}  {state:11}  {commit:12.12}  {sync:11}  {health}")
+        };
+        let mut titles = Some(row(TITLES));
         let mut lines = Vec::new();
         for stage in &self.stages {
             lines.push(
@@ -218,6 +226,7 @@ impl FleetReport {
                     .collect::<String>()
                     + &stage.sentence,
             );
+            lines.extend(titles.take());
             for cluster in &stage.clusters {
                 let ClusterReport {
                     name,
@@ -229,12 +238,13 @@ impl FleetReport {
                     ..
                 } = cluster;
                 let commit = commit.as_ref().map_or("-", Revision::as_str);
-                let state = state.into_str();
-                let sync = sync.status.into_str();
-                let health = health.status.into_str();
-                lines.push(format!(
-                    "  {name:width$}  {state:11}  {commit:12.12}  {sync:11}  {health}"
-                ));
+                lines.push(row([
+                    name,
+                    state.into_str(),
+                    commit,
+                    sync.status.into_str(),
+                    health.status.into_str(),
+                ]));
                 if !detail.is_empty() && !stage.sentence.contains(detail) {
                     lines.push(format!("    {detail}"));
                 }

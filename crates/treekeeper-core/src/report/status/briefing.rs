@@ -1,6 +1,7 @@
 //! The top of a screen: one short headline, the failure, and the holds with their origins.
 
 use treekeeper_model::cluster::hold_origin;
+use treekeeper_model::pauses::Pause;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, printable, utc};
 use treekeeper_sync::access::Role;
@@ -45,6 +46,8 @@ pub struct HoldRow {
     pub command: Option<CommandLine>,
     /// The least role that may run the command through a daemon.
     pub role: Role,
+    /// The author, the time and the reason as the end of the row's text.
+    origin: String,
 }
 
 impl ClusterStatus {
@@ -258,12 +261,14 @@ impl ClusterStatus {
             scope: scope.to_owned(),
             author: None,
             reason: None,
+            origin: String::new(),
             command: next::lifting(condition).and_then(|step| step.command()),
             role: next::lifting(condition).map_or(Role::Viewer, |step| step.role()),
         };
         let signed = |label, scope: &str, by: &str, at: &str, reason: &Option<String>| HoldRow {
             author: Some((by.to_owned(), at.to_owned())),
             reason: reason.clone(),
+            origin: hold_origin(by, at, reason.as_deref()),
             ..unsigned(label, scope)
         };
 
@@ -285,18 +290,19 @@ impl ClusterStatus {
             },
             Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => {
                 // The notice of the restore gives that reason once for both pauses.
-                let reason = if pause.is_of_a_rewind() {
-                    &None
-                } else {
-                    &pause.reason
+                let pause = Pause {
+                    reason: if pause.is_of_a_rewind() {
+                        None
+                    } else {
+                        pause.reason.clone()
+                    },
+                    ..pause.clone()
                 };
-                signed(
-                    "paused",
-                    &format!("{} ", pause.scope()),
-                    &pause.by,
-                    &utc(pause.at),
-                    reason,
-                )
+                let scope = format!("{} ", pause.scope());
+                HoldRow {
+                    origin: pause.origin(),
+                    ..signed("paused", &scope, &pause.by, &utc(pause.at), &pause.reason)
+                }
             }
             _ => return None,
         })
@@ -306,10 +312,6 @@ impl ClusterStatus {
 impl HoldRow {
     /// Returns the row without its label; safe to print.
     pub fn text(&self) -> String {
-        let origin = self
-            .author
-            .as_ref()
-            .map(|(by, at)| hold_origin(by, at, self.reason.as_deref()));
-        format!("{}{}", self.scope, origin.unwrap_or_default())
+        format!("{}{}", self.scope, self.origin)
     }
 }

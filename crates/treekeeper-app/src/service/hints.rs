@@ -1,12 +1,15 @@
 //! Collects the facts from which the next steps after a command follow: one plan, and the cluster's conditions.
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
+use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, foresight, rollback};
+use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_sync::action::SyncBody;
 use treekeeper_sync::gate::Blocker;
-use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt, Timestamp};
+use treekeeper_sync::remedies::safe_steps::push_fix;
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::{ClusterService, Run, blocking};
@@ -28,6 +31,8 @@ impl ClusterService {
         } else if receipt.needs_repair && command == Command::Plan {
             self.add_drift_steps(receipt, SyncCommand::of(receipt, command), run)
                 .await;
+        } else if command == Command::Plan {
+            add_steps_of_plan(receipt, run).await;
         } else if matches!(receipt.follow_up.end, FollowUpEnd::Owed(_)) {
             let status = Box::pin(self.incident(run))
                 .await
@@ -136,5 +141,21 @@ impl ClusterService {
         let repair = if is_sound { repair } else { None };
         let steps = next::for_drift(&receipt.ignorable, repair, is_branch_ahead);
         receipt.next_steps = Some(steps);
+    }
+}
+
+/// Adds the step after a plan without blockers, unless it is of a commit under review.
+async fn add_steps_of_plan(receipt: &mut Receipt, run: &Run<'_>) {
+    if receipt.requested.revision.is_some() || receipt.is_of_other_branch {
+        return;
+    }
+    if needs_another_commit(&receipt.outcome) {
+        receipt.next_steps = Some(vec![push_fix()]);
+    } else if matches!(receipt.outcome, Outcome::Planned)
+        && let Ok(records) = records::read(run.connection.session()).await
+        && let Ok(pauses) = records.pauses.known()
+    {
+        let step = next::after_plan(receipt, pauses.lasting(Timestamp::now()));
+        receipt.next_steps = Some(Vec::from_iter(step));
     }
 }

@@ -103,9 +103,13 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Configset(_) => {
             "keep the files, or first delete the collections or switch them to another configset".into()
         }
-        LiftBlocker::Reindex(_) => "commit the schema as a new configset, index into a new collection, and \
-             switch an alias to it"
-            .into(),
+        LiftBlocker::Reindex(_) => {
+            let migrate = "commit the schema as a new configset, index into a new collection, and switch an alias to it";
+            return vec![
+                Step::new(StepKind::Decide, migrate),
+                Step::new(StepKind::Decide, "or revert the schema change in git"),
+            ];
+        }
         LiftBlocker::UncheckedIndex(_) => "retry once Solr can list the index segments".into(),
         LiftBlocker::SolrBuffer => {
             "restart each Solr node with a higher -Djute.maxbuffer in SOLR_OPTS, or split the file".into()

@@ -45,6 +45,8 @@ pub struct MaskedPlan {
     pub is_checked: bool,
     /// Whether the operator has named a branch.
     pub names_branch: bool,
+    /// Whether the plan was saved, so that `apply` is its next step.
+    pub is_saved: bool,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<SnapshotReport>,
     /// The working tree that was planned instead of a commit.
@@ -86,6 +88,7 @@ impl MaskedPlan {
             is_revealed: false,
             is_checked: false,
             names_branch: false,
+            is_saved: false,
             against: None,
             directory: None,
         }
@@ -166,6 +169,10 @@ impl MaskedPlan {
     pub fn steps(&self) -> Vec<Step> {
         match self.kind {
             _ if self.is_review() => next::in_review(self.blockers()),
+            PlanKind::Pending if self.is_saved && self.blockers().is_empty() => Vec::new(),
+            PlanKind::Drift if self.plan.is_empty() && self.plan.has_differences() => {
+                vec![next::for_reported_acls()]
+            }
             PlanKind::Drift | PlanKind::Done => self.receipt.next_steps.clone().unwrap_or_default(),
             PlanKind::Run(Command::Rollback) if self.blockers().is_empty() => {
                 Vec::from_iter(next::after_preview(&self.attempt()))

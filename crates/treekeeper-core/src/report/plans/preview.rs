@@ -69,11 +69,17 @@ impl MaskedPlan {
             // The plan shows a past deployment.
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
             // There is no plan, so the messages say why.
-            _ if !self.is_made() => return ending::lines(receipt, command),
+            _ if !self.is_made() => {
+                lines = ending::lines(receipt, command);
+                if receipt.found_blockers().is_empty() && !is_markdown {
+                    lines.extend(self.steps().iter().map(Line::of_step));
+                }
+                return lines;
+            }
             PlanKind::Drift if receipt.is_overtaken => {
                 return receipt.warnings.iter().cloned().map(Line::Warning).collect();
             }
-            PlanKind::Drift if quiet || is_markdown || self.plan.is_empty() => return lines,
+            PlanKind::Drift if quiet || is_markdown || !self.plan.has_differences() => return lines,
             PlanKind::Drift => return self.repair_hints(),
             // The plan shows the changes that a sync would make.
             PlanKind::Pending => {
@@ -123,7 +129,9 @@ impl MaskedPlan {
         if !is_markdown && (!is_only_pruning || !receipt.acceptable_allowances().is_empty()) {
             lines.extend(ending::to_allow(&receipt.missing_allowances));
         }
-        if matches!(receipt.outcome, Outcome::Planned) {
+        let is_optional =
+            self.kind == PlanKind::Pending && receipt.blockers.is_empty() && !receipt.needs_repair;
+        if matches!(receipt.outcome, Outcome::Planned) && !(quiet && is_optional) {
             lines.extend(self.steps().iter().map(Line::of_step));
         }
         lines.retain(|line| !(is_markdown && matches!(line, Line::Hint(_))));

@@ -24,6 +24,12 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
     steps
 }
 
+/// Returns the step for ACLs that differ from rules which treekeeper only reports.
+pub fn for_reported_acls() -> Step {
+    let text = "change the [[acl]] rules to match, or set `mode = \"enforce\"` in [acl] of the machine configuration";
+    Step::new(Decide, text)
+}
+
 impl Situation<'_> {
     /// Returns the step that shows the drift, unless those for a conflict cover it.
     pub(super) fn for_drifted(&self) -> Option<Step> {

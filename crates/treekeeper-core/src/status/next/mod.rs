@@ -28,9 +28,9 @@ use progress::{for_failing_fetch, held_back};
 use recovery::{name_retried_clusters, still_unhealthy};
 use situation::{Situation, distinct};
 
-pub use drift::for_drift;
+pub use drift::{for_drift, for_reported_acls};
 pub use holds::{end_of, lifting};
-pub use progress::{after_interruption, after_preview};
+pub use progress::{after_interruption, after_plan, after_preview};
 pub use review::in_review;
 
 /// The most steps of one decision that a screen shows.

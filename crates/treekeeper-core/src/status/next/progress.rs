@@ -1,6 +1,7 @@
 //! The next steps that deploy a commit, finish its sync, or wait for its verdict.
 
 use treekeeper_model::Revision;
+use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
 use treekeeper_sync::operation::Receipt;
@@ -9,6 +10,7 @@ use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::daemon;
 use super::drift::OVERWRITES;
+use super::holds::end_of;
 use super::situation::Situation;
 use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
@@ -36,6 +38,30 @@ pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {
 /// Returns the rollback whose preview has shown no blocker.
 pub fn after_preview(rollback: &Attempt) -> Option<Step> {
     Some(rollback.accepted()?.step(Decide, "roll back to"))
+}
+
+/// Returns the step after a plan of the newest commit that no gate refuses. `pauses` are those that last.
+pub fn after_plan<'a>(receipt: &Receipt, mut pauses: impl Iterator<Item = &'a Pause>) -> Option<Step> {
+    const DEPLOY: &str = "if the plan is as intended, deploy";
+
+    // After a restore of ZooKeeper, the review of the plan stays the first step until this pause ends.
+    if let Some(pause) = pauses.find(|it| it.is_of_a_rewind() && matches!(it.hold, Hold::Sync { .. })) {
+        return Some(end_of(pause));
+    }
+    let is_refused = receipt
+        .server_check
+        .as_ref()
+        .is_some_and(|check| check.refusal.is_some());
+    if !receipt.is_undeployed || is_refused {
+        return None;
+    }
+    if receipt.requested.overrides != Overrides::default() {
+        return Some(SyncCommand::of(receipt, Command::Plan)?.step(Decide, DEPLOY));
+    }
+    Some(Step {
+        kind: Decide,
+        ..plain_sync(&format!("{DEPLOY} it"))
+    })
 }
 
 impl Situation<'_> {

@@ -412,7 +412,7 @@ impl OnCall {
         }
     }
 
-    /// Runs the action of a step, and checks N3 to N5, and N7.
+    /// Runs the action of a step, and checks N3 to N5, N7 and N16.
     async fn take(&mut self, cluster: usize, step: &Step, action: &Action) {
         let world = self.scene(cluster).world.clone();
         let before = self.status(cluster);
@@ -460,6 +460,11 @@ impl OnCall {
         let harmful = world.with_checker(|checker| checker.harmful());
         self.run(cluster, action.clone()).await;
         self.settle().await;
+        // Some decisions follow a repair, which this operator leaves to the end of the story.
+        let is_same = self.status(cluster).steps().first() == Some(step);
+        if is_same && !before.has(Kind::HostsBroken) {
+            self.blame("N16", cluster, "the first step is back after it was followed");
+        }
         if was_failed && !self.status(cluster).has(Kind::Stopped) {
             world.count("on call: stops over failed trees lifted");
             if world

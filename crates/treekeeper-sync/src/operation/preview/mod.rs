@@ -28,9 +28,9 @@ pub async fn show(
     let deployment = subject.deployment(reading);
     if let Some(deployment) = deployment {
         run.receipt.origins = deployment.origins(plan);
-        run.receipt.needs_repair = deployment.options.mode == Mode::Plan
-            && !plan.is_empty()
-            && deployment.versions.is_already_deployed();
+        run.receipt.is_undeployed = !deployment.versions.is_already_deployed();
+        run.receipt.needs_repair =
+            deployment.options.mode == Mode::Plan && !plan.is_empty() && !run.receipt.is_undeployed;
         if run.receipt.origins.as_ref().is_some_and(Origins::has_drift) {
             run.receipt.ignorable = deployment.ignorable(plan);
         }

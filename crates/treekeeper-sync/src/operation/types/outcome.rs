@@ -175,6 +175,8 @@ pub struct Receipt {
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version
     /// (`Mode::Plan` only).
     pub needs_repair: bool,
+    /// Whether a sync would deploy the planned commit, which the cluster does not have yet.
+    pub is_undeployed: bool,
     /// Whether the plan only prunes the orphans of the deployed commit.
     pub only_prunes: bool,
     /// The `[[allow]]` entries that the commit needs and lacks.

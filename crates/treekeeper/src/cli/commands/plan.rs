@@ -127,6 +127,7 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     let (mut answer, is_saved) = with_local_files(global, options, preview)?;
     if let Answer::Plan(plan, _) = &mut answer {
         plan.names_branch = global.branch.is_some();
+        plan.is_saved = is_saved;
     }
     output::reveal(&mut answer, options.show_secrets);
     let exit = output::print_answer(&answer, view)?;

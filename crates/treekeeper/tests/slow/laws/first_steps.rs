@@ -1,5 +1,7 @@
 //! The law of next steps on the real command line. The simulator checks it on many more sequences of events.
 
+use std::cell::RefCell;
+
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
@@ -10,6 +12,7 @@ use crate::support::fixture::Fixture;
 use crate::support::server::Server;
 
 const SEQUENCES: usize = 3;
+const MEDIAN_LINES_MAX: usize = 14;
 const STEPS_MAX: usize = 5;
 const SMALL_BATCHES: &str =
     "[limits]\nsession_timeout = '60s'\ntransaction_bytes = 2000\nbatch_bytes = 2000\n";
@@ -31,6 +34,11 @@ enum Event {
     Pause,
     Rollback,
     GitDown,
+    /// Commits that are pushed and fetched, but not synced.
+    Pushed,
+    Invalid,
+    /// A manual change of the cluster version.
+    Version,
 }
 
 /// Clusters that a CI job syncs after each commit.
@@ -42,6 +50,8 @@ struct Scene {
     /// Counts the commits, so that each differs from all earlier ones.
     commits: usize,
     leaves: String,
+    /// The lines of each status of an incident, at 80 columns.
+    heights: RefCell<Vec<usize>>,
 }
 
 impl Scene {
@@ -67,6 +77,7 @@ impl Scene {
             workers: 1,
             commits: 0,
             leaves: String::new(),
+            heights: RefCell::default(),
         };
         scene.cause(Event::Good);
         scene
@@ -93,6 +104,15 @@ impl Scene {
             Event::Good => return self.deploy(self.commits + 1),
             Event::Bad => return self.deploy(0),
             Event::Readme => return self.deploy(self.workers),
+            Event::Pushed | Event::Invalid => {
+                self.workers = self.commits + 1;
+                self.commit();
+                if matches!(event, Event::Invalid) {
+                    self.fixture.push_files(&[("app.zk", "/app\n  workers = = 1\n")]);
+                }
+                "status --fetch"
+            }
+            Event::Version => "set /hosts version=1",
             Event::GitDown => {
                 // Only fetches fail, so the health check can still read the repository.
                 let home = self.fixture.treekeeper.home();
@@ -146,17 +166,42 @@ impl Scene {
         assert!(text.contains(&format!("state     {word}")), "{story}\n{text}");
         assert!(word == "ok" || text.contains("\nnext "), "{story}\n{text}");
         assert_eq!(status["branch"], "main", "{story}\n{text}");
+        if word != "ok" {
+            let command = format!("status --cluster {cluster}");
+            let (_, screen) = self.fixture.treekeeper.run_on_terminal(&command, "");
+            self.heights.borrow_mut().push(screen.lines().count());
+        }
         status
+    }
+
+    /// N17: the screen of a step that only shows something offers an action.
+    fn look(&self, step: &Value, story: &str) {
+        let command = step["command"].as_str().unwrap();
+        let output = self.fixture.run(command.strip_prefix("treekeeper ").unwrap());
+        let is_action = |hint: &str| !hint.contains("`treekeeper plan") && !hint.contains("`treekeeper diff");
+        let mut hints = output.stderr.lines().filter(|line| line.starts_with("hint: "));
+        assert!(
+            hints.any(is_action),
+            "{story}\n{command}\n{}{}",
+            output.stdout,
+            output.stderr
+        );
     }
 
     /// Follows the first step that acts, until there is none, and returns how many there were.
     fn follow(&self, cluster: &str, story: &str) -> usize {
+        let mut followed = Value::Null;
         for taken in 0..=STEPS_MAX {
             let status = self.status(cluster, story);
-            let mut steps = status["next_steps"].as_array().into_iter().flatten();
-            let Some(step) = steps.find(|step| step["kind"] != "inspect") else {
+            let steps = status["next_steps"].as_array().map_or(&[][..], Vec::as_slice);
+            assert_ne!(steps.first(), Some(&followed), "{story}: the step is back");
+            let (looks, others) =
+                steps.split_at(steps.iter().take_while(|it| it["kind"] == "inspect").count());
+            looks.iter().for_each(|step| self.look(step, story));
+            let Some(step) = others.first() else {
                 return taken;
             };
+            followed = step.clone();
             assert_ne!(step["kind"], "override", "{story}\n{step}");
             if step["kind"] != "act" {
                 return taken;
@@ -189,17 +234,23 @@ impl Scene {
 fn check(clusters: &'static [&'static str]) {
     use Event::*;
     let event = prop::sample::select(vec![
-        Good, Bad, Bad, Bad, Readme, Edit, Stop, Pause, Rollback, GitDown,
+        Good, Bad, Bad, Bad, Readme, Edit, Stop, Pause, Rollback, GitDown, Pushed,
     ]);
     let sequence = prop::collection::vec(event, 1..5);
     let mut runner = TestRunner::deterministic();
     let mut taken = 0;
+    let mut heights = Vec::new();
     for on_failure in ["report", "stop", "rollback"] {
         let mut sequences: Vec<_> = (0..SEQUENCES)
             .map(|_| sequence.new_tree(&mut runner).unwrap().current())
             .collect();
         // Most random sequences end at a person's decision.
         sequences.push(vec![Bad, Readme]);
+        sequences.push(match on_failure {
+            "report" => vec![Invalid],
+            "stop" => vec![Version],
+            _ => vec![Bad, Pause, Pushed],
+        });
         for (number, events) in sequences.into_iter().enumerate() {
             let mut scene = Scene::new(clusters, on_failure);
             let mut story = format!("{on_failure}: {events:?}");
@@ -214,9 +265,18 @@ fn check(clusters: &'static [&'static str]) {
                 .iter()
                 .map(|cluster| scene.follow(cluster, &story))
                 .sum::<usize>();
+            heights.extend(scene.heights.take());
         }
     }
     assert!(taken >= SEQUENCES, "only {taken} steps were followed");
+
+    heights.sort_unstable();
+    let median = heights[heights.len() / 2];
+    println!(
+        "lines of status with {} clusters: median {median} of {heights:?}",
+        clusters.len()
+    );
+    assert!(median <= MEDIAN_LINES_MAX, "{heights:?}");
 }
 
 #[test]

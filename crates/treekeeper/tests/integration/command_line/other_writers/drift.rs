@@ -56,7 +56,7 @@ fn diff_shows_drift_with_modification_times() {
     ");
     assert_snapshot!(fixture.words(&output.stderr), @r#"
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a/b", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
@@ -211,7 +211,7 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a/b", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     fixture.configure("repair = true\n");

@@ -111,7 +111,6 @@ fn demo_output_matches_snapshot() {
        note: 1 znode would be backed up first, because the data is not in git
        note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync does not revert
        hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-       hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/shop"]` to [ownership] in treekeeper.toml
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...

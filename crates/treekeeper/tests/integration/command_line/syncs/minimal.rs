@@ -316,7 +316,7 @@ fn drift_persists_until_sync_repair() {
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
-    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a"]` to [ownership] in treekeeper.toml
+    hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a/c", "/a/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"

@@ -11,6 +11,8 @@
   // News can be missed, and an answer may be older than the news: nothing stays wrong for longer.
   const RENEW_MS = 60000;
   const PRESS_MAX = 30000;
+  // The server's clock may be ahead of the browser's.
+  const SKEW_SECONDS = 5;
   const all = (selector, root = document) => [...root.querySelectorAll(selector)];
   const news = document.getElementById("news");
   const channel = new BroadcastChannel(CHANNEL);
@@ -25,13 +27,16 @@
   }
 
   // Times are read as ages, and commands can be copied.
+  function span(seconds) {
+    if (seconds < 90) return `${Math.floor(seconds)} s`;
+    if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
+    if (seconds < 129600) return `${Math.round(seconds / 3600)} h`;
+    return `${Math.round(seconds / 86400)} days`;
+  }
   function age(time) {
     const seconds = (Date.now() - Date.parse(time)) / 1000;
-    if (!(seconds >= 0)) return null;
-    if (seconds < 90) return `${Math.floor(seconds)} s ago`;
-    if (seconds < 5400) return `${Math.round(seconds / 60)} min ago`;
-    if (seconds < 129600) return `${Math.round(seconds / 3600)} h ago`;
-    return `${Math.round(seconds / 86400)} days ago`;
+    if (Number.isNaN(seconds)) return null;
+    return seconds < -SKEW_SECONDS ? `${span(-seconds)} from now` : `${span(Math.max(seconds, 0))} ago`;
   }
   function date() {
     for (const time of all("time")) {

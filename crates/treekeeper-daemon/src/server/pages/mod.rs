@@ -23,28 +23,29 @@ pub(super) mod plan;
 pub(super) mod refresh;
 pub(super) mod refused;
 mod review;
+mod sentences;
 mod side_tree;
 mod solr;
 mod steps;
 pub(super) mod tree;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::history::Commits;
 use treekeeper_core::status::{
     ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
+use treekeeper_model::{CommandLine, short_version, unprintable, with_hidden};
 use treekeeper_sync::access::{Role, judge};
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;
 
+pub(crate) use self::sentences::Part;
 use super::gate::Caller;
 use super::{RequestContext, assets};
 
@@ -72,6 +73,8 @@ pub(crate) struct Frame {
     invocation: Invocation,
     /// The names of the known commits in sentences, by id: the quoted subject, or else the short id.
     commit_names: BTreeMap<String, String>,
+    /// The times that treekeeper itself writes into sentences.
+    times: BTreeSet<String>,
     pub(crate) is_stopped: bool,
     /// Whether the header has the stop button; without a sign-in, its form explains how to get one.
     pub(crate) may_stop: bool,
@@ -134,6 +137,7 @@ impl Frame {
                 .into_iter()
                 .map(|id| (id.clone(), short_version(&id)))
                 .collect(),
+            times: sentences::times(report),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
             // too, and its form explains how to sign in.
@@ -162,6 +166,7 @@ impl Frame {
             tags: Vec::new(),
             invocation: Invocation::default(),
             commit_names: BTreeMap::new(),
+            times: BTreeSet::new(),
             is_stopped: false,
             may_stop: false,
             has_fleet: false,
@@ -180,43 +185,6 @@ impl Frame {
     pub(crate) fn command_with(&self, words: &'static str, argument: impl ToString) -> String {
         let argument = Some(argument.to_string()).filter(|argument| !argument.is_empty());
         self.command(&CommandLine::new(words).with_all(argument))
-    }
-
-    /// Like [`Frame::words`], with the reader's options in each command.
-    pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<Part> {
-        let mut parts = Vec::new();
-        for (words, command) in phrase.parts() {
-            parts.extend(self.words(words));
-            parts.extend(command.map(|command| Part::Code(self.command(command))));
-        }
-        parts
-    }
-
-    /// Returns a sentence as it was written, except for the words that are the id of a known commit.
-    pub(crate) fn words(&self, text: impl AsRef<str>) -> Vec<Part> {
-        let text = text.as_ref();
-        let mut shown = String::new();
-        for word in text.split_inclusive(' ') {
-            let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
-            match self.commit_names.get(bare) {
-                // A sentence that quotes the subject itself keeps the id.
-                Some(name) if text.contains(name) => shown += &short_version(bare),
-                Some(name) => shown += name,
-                None => shown += bare,
-            }
-            shown += end;
-        }
-        vec![Part::Text(shown)]
-    }
-
-    /// Makes sentences name these commits by their subjects.
-    fn naming(mut self, known: &Commits) -> Frame {
-        for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
-            let subject = treekeeper_model::subjects::quoted_subject(&commit.subject);
-            self.commit_names.insert(short_version(id), subject.clone());
-            self.commit_names.insert(id.clone(), subject);
-        }
-        self
     }
 
     fn live(self) -> Frame {
@@ -243,14 +211,6 @@ impl Frame {
     pub(crate) fn icon(&self) -> String {
         assets::ICON.address()
     }
-}
-
-/// A part of a sentence.
-pub(crate) enum Part {
-    Text(String),
-    Code(String),
-    /// RFC 3339.
-    Time(String),
 }
 
 /// A label, its word, and the word's color.
@@ -376,18 +336,6 @@ fn shown(page: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_known_commit_ids_are_shortened() {
-        let known = "0defaced".repeat(5);
-        let other = "c0ffee00".repeat(5);
-        let mut frame = Frame::bare("");
-        frame.commit_names.insert(known.clone(), short_version(&known));
-
-        let rest = format!("/releases/{known} has {other} -> `x` at 2026-01-05T11:00:00+02:00");
-        let parts = frame.words(format!("at {known}, {rest}"));
-        assert!(matches!(&parts[..], [Part::Text(text)] if *text == format!("at 0defaced0def, {rest}")));
-    }
 
     #[test]
     fn times_are_displayed_in_utc() {

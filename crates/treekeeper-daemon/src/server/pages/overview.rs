@@ -16,7 +16,7 @@ use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
 use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
 use treekeeper_model::code::Code;
-use treekeeper_model::{printable, utc};
+use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -24,6 +24,7 @@ use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
 use super::incident::Incident;
 use super::orders::ActionForm;
+use super::sentences::origin;
 use super::solr::Collections;
 use super::steps::StepView;
 use super::{BAD, Frame, Part, may, show};
@@ -98,20 +99,14 @@ impl Fact {
         }
     }
 
-    /// Returns the label and the content. The reason of a hold stays exactly as its author wrote it.
+    /// Returns the label and the content.
     fn shown(self, frame: &Frame) -> (&'static str, Vec<Part>) {
         let hold = match self {
             Fact::Sentence(label, text) => return (label, frame.words(text)),
             Fact::Hold(hold) => hold,
         };
-        let mut parts = frame.words(hold.scope);
-        if let Some((by, at)) = hold.author {
-            parts.extend([Part::Text(format!("by {by} since ")), Part::Time(at)]);
-        }
-        parts.extend(
-            hold.reason
-                .map(|reason| Part::Text(format!(": {}", printable(&reason)))),
-        );
+        let mut parts = frame.words(&hold.scope);
+        parts.extend(origin(&hold));
         (hold.label, parts)
     }
 }

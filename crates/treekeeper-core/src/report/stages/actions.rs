@@ -73,6 +73,12 @@ impl<'a> StageActions<'a> {
         }
     }
 
+    /// Returns a cluster's status with the newest decision of its stage.
+    pub fn status(&self, name: &str) -> Option<&ClusterStatus> {
+        let cluster = self.clusters.iter().find(|cluster| cluster.member.name == name)?;
+        Some(&cluster.status)
+    }
+
     /// Returns the first step of the most troubled cluster, unless an action on the whole stage covers it.
     pub fn first_step(&self) -> Option<FirstStep<'_>> {
         let worst = self

@@ -9,6 +9,8 @@ use crate::server::RequestContext;
 
 /// How long a page waits for git before it shows commits by their ids alone.
 const READ_MAX: Duration = Duration::from_secs(1);
+/// A subject is a whole paragraph, and a list needs only its start.
+const TITLE_CHARACTERS_MAX: usize = 80;
 
 /// A commit, and its description if the mirror has it.
 #[derive(Clone, Default)]
@@ -36,6 +38,18 @@ impl Commit {
 
     pub(super) fn short(&self) -> String {
         short_version(&self.id)
+    }
+
+    /// Returns the start of the subject, or the short id if the subject is unknown or empty.
+    pub(super) fn title(&self) -> String {
+        let subject = self.known.as_ref().map_or("", |known| &known.subject);
+        if subject.is_empty() {
+            return self.short();
+        }
+        match subject.char_indices().nth(TITLE_CHARACTERS_MAX) {
+            Some((end, _)) => format!("{}...", &subject[..end]),
+            None => subject.to_owned(),
+        }
     }
 
     /// Returns the author's name without the email address.

@@ -8,13 +8,12 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_core::promotion::Facts;
-use treekeeper_core::report::fleet::{ClusterReport, StageReport};
-use treekeeper_core::status::ClusterCondition;
-use treekeeper_model::{Revision, counted};
+use treekeeper_model::Revision;
 
+use super::card::Card;
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
-use super::{BAD, Frame, GOOD, PLAIN, WAIT, commit, overview, show, tone};
+use super::{BAD, Frame, GOOD, WAIT, commit, overview, sentences, show};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 
@@ -23,8 +22,8 @@ use crate::server::gate::Caller;
 const NEWEST_MAX: usize = 10;
 const ROWS_MAX: usize = 16;
 
-/// Clusters of a stage that are shown in full; the others are one line each, behind a summary.
-const SHOWN_MAX: usize = 4;
+/// The most commits whose subjects are read; the page shows any others by their ids.
+const DESCRIBED_MAX: usize = 64;
 
 /// The page at `/fleet`.
 #[derive(Template)]
@@ -40,13 +39,6 @@ struct FleetPage {
     pipeline: Pipeline,
     /// Whether the clusters have pages below `/clusters`.
     has_names: bool,
-}
-
-/// One stage, with its most troubled clusters in `report`.
-struct Card {
-    report: StageReport,
-    others: Vec<ClusterReport>,
-    offers: Vec<Offer>,
 }
 
 /// Returns the front page: the overview of one cluster, or the pipeline if there are several.
@@ -69,35 +61,48 @@ pub(crate) async fn fleet(
 ) -> Response {
     // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.promoter.facts());
-    let known = commit::read(&context, rows.iter().map(Revision::to_string).collect()).await;
+    let known = commit::read(&context, mentioned(&context, &rows)).await;
     let report = context.fleet_report(&caller);
     let facts = context.fleet.promoter.facts();
     let offers = Offers::new(&context, &caller, &facts);
 
-    let attention = report.attention();
-    let clusters = report.stages.iter().flat_map(|it| &it.clusters);
-    let tones: Vec<&str> = clusters.map(|it| tone(it.state)).collect();
-    let card = |mut report: StageReport| Card {
-        others: report.clusters.split_off(report.clusters.len().min(SHOWN_MAX)),
-        offers: offers.of_stage(report.name.as_ref().and_then(|name| facts.stage(name))),
-        report,
-    };
+    let mut frame = Frame::new(&context, &caller, "/fleet", "Fleet")
+        .live()
+        .naming(&known);
+    for (_, status) in offers.statuses(None) {
+        frame.times.extend(sentences::times(&status));
+    }
+    let card = |stage| Card::new(stage, &offers, &frame, &known);
+    let stages: Vec<Card> = report.stages.iter().map(card).collect();
 
+    let attention = report.attention();
     let page = FleetPage {
-        frame: Frame::new(&context, &caller, "/fleet", "Fleet").live(),
+        frame,
         tone: match &attention {
             None => GOOD,
-            Some(_) if tones.contains(&BAD) => BAD,
+            Some(_) if stages.iter().any(|card| card.tone() == BAD) => BAD,
             Some(_) => WAIT,
         },
         attention,
         problems: report.problems,
-        stages: report.stages.into_iter().map(card).collect(),
+        stages,
         pipeline: Pipeline::of(&offers, &rows, &known),
         // Only a configuration with `[clusters]` has shared git sources.
         has_names: !context.fleet.sources.is_empty(),
     };
     show(StatusCode::OK, &page)
+}
+
+/// Returns the ids of the commits in the table, and of those that the cards may name.
+fn mentioned(context: &RequestContext, rows: &[Revision]) -> Vec<String> {
+    let mut ids: Vec<String> = rows.iter().map(Revision::to_string).collect();
+    let clusters = context.fleet.clusters.iter();
+    for id in clusters.flat_map(|cluster| cluster.handle.snapshot().report.commits()) {
+        if ids.len() < DESCRIBED_MAX && !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+    ids
 }
 
 /// Returns the newest commits, and the older ones that clusters have or would roll back to; none without stages.
@@ -127,49 +132,5 @@ impl FleetPage {
                 .find(|offer| offer.is_approval)
         };
         (0..self.pipeline.stages.len()).filter_map(newest).collect()
-    }
-
-    fn tone(&self, state: &ClusterCondition) -> &'static str {
-        tone(*state)
-    }
-}
-
-impl Card {
-    /// Returns the causes of a cluster's state that neither the stage's sentence nor an earlier cluster has given.
-    fn new_causes(&self, cluster: &ClusterReport) -> String {
-        let earlier = self
-            .report
-            .clusters
-            .iter()
-            .take_while(|other| other.name != cluster.name);
-        let told: Vec<&String> = earlier
-            .map(|other| &other.detail)
-            .chain([&self.report.sentence])
-            .collect();
-        let causes = cluster
-            .detail
-            .split("; ")
-            .filter(|cause| !told.iter().any(|text| text.contains(cause)));
-        causes.collect::<Vec<_>>().join("; ")
-    }
-
-    fn tone(&self) -> &'static str {
-        self.report
-            .clusters
-            .first()
-            .map_or(PLAIN, |worst| tone(worst.state))
-    }
-
-    /// Returns how many of the other clusters are in each state.
-    fn summary(&self) -> String {
-        let alike = self.others.chunk_by(|one, other| one.state == other.state);
-        let counts: Vec<String> = alike
-            .map(|it| format!("{} {}", it.len(), it[0].state.into_str()))
-            .collect();
-        format!(
-            "{}: {}",
-            counted(self.others.len(), "more cluster"),
-            counts.join(", ")
-        )
     }
 }

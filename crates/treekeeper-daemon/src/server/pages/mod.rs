@@ -4,6 +4,7 @@
 //! characters as code points.
 
 pub(super) mod activity;
+mod card;
 mod changes;
 mod code;
 mod commit;

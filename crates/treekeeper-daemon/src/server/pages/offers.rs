@@ -71,6 +71,11 @@ impl<'a> Offers<'a> {
             .collect()
     }
 
+    /// Returns a cluster's status with the newest decision of its stage.
+    pub(super) fn status(&self, stage: Option<usize>, name: &str) -> Option<&ClusterStatus> {
+        self.actions[stage.unwrap_or_default()].status(name)
+    }
+
     /// Returns the name and the status of each cluster of a stage, or of all clusters.
     pub(super) fn statuses(&self, stage: Option<usize>) -> Vec<(&str, ClusterStatus)> {
         let name = stage.map(|stage| &self.facts.stages[stage].name);

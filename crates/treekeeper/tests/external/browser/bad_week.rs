@@ -93,7 +93,7 @@ impl Week {
         self.see("Raise the workers to 64");
         self.look("approval");
         self.submit("reviewed");
-        self.see(&format!("{bad:.12} failed"));
+        self.see("prod-2 (failed)");
         self.see("suspect");
         self.see("out of memory");
         self.look("failure");
@@ -146,13 +146,13 @@ impl Week {
     fn retry_a_false_alarm(&self) -> String {
         self.set_failing("dev-1", true);
         let fix = self.push("Settle for 16 workers", 16);
-        self.see(&format!("{fix:.12} failed"));
+        self.see("dev-1 (failed)");
         self.see("HTTP 503 from the shop");
         self.look("false-alarm");
         self.set_failing("dev-1", false);
         self.open_form(&format!("Retry {fix:.12}"));
         self.submit("the load balancer was down");
-        self.see(&format!("{fix:.12} is waiting for approval"));
+        self.see("\"Settle for 16 workers\" is waiting for approval");
         fix
     }
 }

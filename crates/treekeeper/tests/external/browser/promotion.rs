@@ -31,18 +31,18 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     browser.fill("#token", &token);
     browser.press("Sign in");
     let see = |text: &str| wait(text, || browser.text().contains(text));
-    see(&format!("Up to date at {good:.12}"));
+    see("Up to date.");
     browser.complaints();
     assert_eq!(browser.texts(".stage h2"), ["dev", "prod"]);
 
     let bad = fixture.push(0);
-    see(&format!("{bad:.12} failed and was rolled back to {good:.12}"));
-    see(&format!("Waiting for a new commit: {bad:.12} failed in dev-1"));
+    see("\"Edit\" failed and was rolled back: the health check exited with 1 (no workers)");
+    see("\"Edit\" will not be deployed: the commit failed in dev-1");
     assert_eq!(fixture.json("dev-1", "/app")["workers"], 1);
 
     let fix = fixture.push(2);
-    see(&format!("Waiting for dev-1: {fix:.12} is healthy"));
-    see(&format!("Waiting for approval of {fix:.12}"));
+    see("This commit is healthy");
+    see("\"Edit\" is waiting for approval in stage prod");
     assert_eq!(
         [fixture.version_of("prod-1"), fixture.version_of("prod-2")],
         [&good[..]; 2]
@@ -52,9 +52,7 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     see("prod-1, prod-2");
     see("workers");
     browser.click("main form button");
-    wait("prod", || {
-        browser.texts(".stage > p:first-of-type") == vec![format!("Up to date at {fix:.12}."); 2]
-    });
+    wait("prod", || browser.texts(".stage .cause") == ["Up to date."; 2]);
     assert_eq!(fixture.json("prod-2", "/app")["workers"], 2);
     assert!(fixture.verdict("prod-1", &bad).is_null());
 

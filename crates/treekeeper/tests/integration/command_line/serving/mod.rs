@@ -2,6 +2,7 @@
 
 mod chat;
 mod dashboard;
+mod dashboard_screens;
 mod dead_daemon;
 pub(super) mod notifications;
 mod pauses;

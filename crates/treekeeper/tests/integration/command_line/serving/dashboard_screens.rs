@@ -1,0 +1,109 @@
+//! The text and the colors of the dashboard's pages.
+
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::fixture::Fixture;
+use crate::support::requests::get;
+
+/// The arguments of a daemon that writes nothing.
+const PASSIVE: [&str; 6] = ["--poll", "1s", "--sync", "manual", "--drift", "report"];
+
+/// Commits `app.zk` with a subject.
+fn commit(fixture: &Fixture, subject: &str, tree: &str) -> String {
+    std::fs::write(fixture.repository.path().join("app.zk"), tree).unwrap();
+    fixture.repository.git(&["add", "app.zk"]);
+    fixture.repository.commit_index(subject)
+}
+
+/// Returns a page once it contains a text.
+fn page_with(address: &str, path: &str, text: &str) -> String {
+    let mut page = String::new();
+    wait(text, || {
+        page = get(address, path).1;
+        page.contains(text)
+    });
+    page
+}
+
+/// Returns the text from the element that begins with `start` up to `end`, with a placeholder for each time and each
+/// short commit id.
+fn text_of(page: &str, start: &str, end: &str) -> String {
+    let part = &page[page.find(start).expect(page)..];
+    let mut text = String::new();
+    for element in part.split(end).next().unwrap().split('<').skip(1) {
+        let (tag, content) = element.split_once('>').unwrap();
+        text += match tag {
+            _ if tag.starts_with("time ") => "TIME",
+            _ if tag.starts_with("code title") => "ID",
+            _ => content,
+        };
+    }
+
+    let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    let lines: Vec<String> = text.lines().map(words).filter(|line| !line.is_empty()).collect();
+    lines.join("\n").replace("&#34;", "\"").replace("&#62;", ">")
+}
+
+#[test]
+fn card_names_its_commit_once_and_the_cause_before_the_step() {
+    let fixture = Fixture::builder()
+        .clusters(&["prod-1", "prod-2", "prod-3"])
+        .build();
+    fixture.configure_clusters(&(fixture.health("0s", "report") + "[[stage]]\nname = 'prod'"));
+    commit(&fixture, "Eight workers", "/app\n  workers = 8\n");
+    for cluster in fixture.clusters.keys() {
+        fixture.run(&format!("sync --wait --cluster {cluster}")).expect(0);
+    }
+    commit(&fixture, "No <b>workers</b>", "/app\n  workers = 0\n");
+    fixture.run("sync --wait --cluster prod-2").expect(9);
+
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    let card = || text_of(&get(&address, "/fleet").1, "<section class=\"stage", "</section>");
+    wait("the first polls", || {
+        let card = card();
+        card.contains("Next in prod-1, prod-3") && !card.contains("preview")
+    });
+    insta::assert_snapshot!(card(), @r#"
+    prod
+    No &#60;b>workers&#60;/b> TIME
+    prod-2: the health check exited with 1 (no workers).
+    Next in prod-2: roll back to "Eight workers", which pins the cluster until you unpin it.
+    Next in prod-1, prod-3: push a fix or a revert, then see how to deploy the new commit.
+    prod-2 failed
+    prod-1 has "Eight workers" waiting
+    prod-3 has "Eight workers" waiting
+    "#);
+}
+
+#[test]
+fn card_without_stages_shows_a_shared_hold_once() {
+    let fixture = Fixture::builder().clusters(&["east", "west"]).build();
+    fixture.configure_clusters("");
+    commit(&fixture, "Eight workers", "/app\n  workers = 8\n");
+    for cluster in fixture.clusters.keys() {
+        fixture.run(&format!("sync --cluster {cluster}")).expect(0);
+    }
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    let page = page_with(&address, "/fleet", ">Up to date.<");
+    insta::assert_snapshot!(text_of(&page, "<section class=\"stage", "</section>"), @"
+    Clusters
+    Eight workers TIME
+    Up to date.
+    east ok
+    west ok
+    ");
+
+    for cluster in fixture.clusters.keys() {
+        fixture
+            .run(&format!(
+                "pause --sync --until 1h --reason drill --cluster {cluster}"
+            ))
+            .expect(0);
+        fixture
+            .run(&format!("stop --reason fire --cluster {cluster}"))
+            .expect(0);
+    }
+    let page = page_with(&address, "/fleet", ">Stopped by ");
+    assert_eq!(page.matches("</time>: fire").count(), 1, "{page}");
+    assert!(page.contains("syncs until <time "), "{page}");
+}

@@ -12,7 +12,7 @@ use treekeeper_model::{NAMED_BRIEF_MAX, Revision, counted, listed, short_version
 use super::commit::Commit;
 use super::offers::{Offer, Offers};
 use super::sentences::origin;
-use super::{Frame, PLAIN, Part, tone};
+use super::{BAD, Frame, GOOD, PLAIN, Part, WAIT, tone};
 
 /// The clusters that are shown at once; the others are behind a summary.
 const SHOWN_MAX: usize = 4;
@@ -33,6 +33,8 @@ const OF_HOLD: [Kind; 6] = [
 pub(super) struct Card {
     pub(super) name: String,
     pub(super) is_stuck: bool,
+    /// That of the most troubled cluster.
+    pub(super) urgency: Option<Urgency>,
     /// The commit of the most troubled cluster that has one.
     pub(super) commit: Option<Commit>,
     /// The most troubled cluster's come first.
@@ -61,6 +63,14 @@ pub(super) struct Row {
     pub(super) commit: Option<Commit>,
 }
 
+/// The key that sorts the most troubled cluster first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Urgency {
+    color: Option<usize>,
+    is_untroubled: bool,
+    state: ClusterCondition,
+}
+
 /// A sentence, which the origin of a hold may complete.
 struct Statement {
     text: String,
@@ -84,11 +94,12 @@ impl Card {
     /// Returns the card of a stage; `known` has the commits that its clusters mention.
     pub(super) fn new(report: &StageReport, offers: &Offers<'_>, frame: &Frame, known: &Commits) -> Card {
         let stage = report.name.as_ref().and_then(|name| offers.facts.stage(name));
-        let clusters: Vec<(&ClusterReport, &ClusterStatus)> = report
+        let mut clusters: Vec<(&ClusterReport, &ClusterStatus)> = report
             .clusters
             .iter()
             .filter_map(|cluster| Some((cluster, offers.status(stage, &cluster.name)?)))
             .collect();
+        clusters.sort_by_key(|(_, status)| Urgency::of(status));
         let own_commit = clusters.iter().find_map(|(cluster, _)| cluster.commit.as_ref());
         let has_failure = clusters.iter().any(|(_, status)| status.failure().is_some());
 
@@ -112,7 +123,7 @@ impl Card {
             rows.push(Row {
                 name: cluster.name.clone(),
                 state: status.word(),
-                tone: tone(status.word()),
+                tone: tone(status),
                 commit: other_commit.map(|commit| Commit::new(commit.as_str(), known)),
             });
         }
@@ -133,6 +144,7 @@ impl Card {
         Card {
             name: report.name.as_deref().unwrap_or("Clusters").to_owned(),
             is_stuck: report.stuck,
+            urgency: clusters.first().map(|(_, status)| Urgency::of(status)),
             commit: own_commit.map(|commit| Commit::new(commit.as_str(), known)),
             omitted_causes: causes.0.len().saturating_sub(REMARKS_MAX),
             causes: wording
@@ -168,10 +180,16 @@ impl Card {
 /// Returns the causes of a cluster's state: its failure, its holds, and the other conditions that need a step.
 fn causes_of(status: &ClusterStatus) -> Vec<Statement> {
     let state = status.word();
-    if state == ClusterCondition::Ok {
-        return Vec::new();
-    }
     let mut quotations = Quotations::of(status);
+    if state == ClusterCondition::Ok {
+        // The headline of the page reports a failing fetch.
+        let mut problems = status.problems();
+        if let Some(failure) = &status.known.git_failure {
+            problems.retain(|problem| !problem.ends_with(&failure.reason));
+        }
+        let abridged = problems.iter().filter_map(|problem| quotations.condense(problem));
+        return abridged.map(|text| Statement::new(&text)).collect();
+    }
     let mut causes = Vec::new();
 
     if let Some((commit, cause)) = status.failure() {
@@ -216,6 +234,17 @@ fn is_only_spared(status: &ClusterStatus) -> bool {
     let held_back = status.known.held_back.last();
     status.word() == ClusterCondition::Waiting
         && held_back.is_some_and(|held| matches!(held.wait, Wait::Rejected(_)))
+}
+
+impl Urgency {
+    fn of(status: &ClusterStatus) -> Urgency {
+        let own_tone = tone(status);
+        Urgency {
+            color: [BAD, WAIT, GOOD].iter().position(|tone| *tone == own_tone),
+            is_untroubled: !status.word().is_troubled(),
+            state: status.word(),
+        }
+    }
 }
 
 impl Statement {

@@ -123,6 +123,11 @@ fn rows(facts: &Facts) -> Vec<Revision> {
 }
 
 impl FleetPage {
+    /// Returns whether no other stage is more troubled. A phone shows such a stage first.
+    fn is_worst(&self, card: &Card) -> bool {
+        card.urgency == self.stages.iter().filter_map(|other| other.urgency).min()
+    }
+
     /// Returns the approval of the newest commit that waits for one, for each stage.
     fn approvals(&self) -> Vec<&Offer> {
         let newest = |stage: usize| {

@@ -37,8 +37,9 @@ use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::status::drift::{Drift, UnknownDrift};
 use treekeeper_core::status::{
-    ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
+    ClusterCondition, ClusterStatus, Health, HealthReason, HealthState, Kind, SyncState, SyncStatus,
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, short_version, unprintable, with_hidden};
@@ -124,13 +125,7 @@ impl Frame {
                 .as_ref()
                 .map(|holder| (holder.name.clone(), holder.role)),
             word: if is_of_one { state.into_str() } else { "" },
-            tone: if report.health().is_bad() && report.commit().is_some() {
-                BAD
-            } else if state == ClusterCondition::Ok && !report.problems().is_empty() {
-                WAIT
-            } else {
-                tone(state)
-            },
+            tone: tone(report),
             tags: tags(&report.sync(), &report.health()).into(),
             invocation: context.invocation(),
             commit_names: report
@@ -227,6 +222,7 @@ fn tags(sync: &SyncStatus, health: &Health) -> [Tag; 2] {
     let of_health = match health.status {
         HealthState::Healthy => GOOD,
         HealthState::Progressing => WAIT,
+        HealthState::Suspended if health.reason == Some(HealthReason::Paused) => WAIT,
         HealthState::Suspended | HealthState::Degraded => BAD,
         HealthState::Unknown => PLAIN,
     };
@@ -261,11 +257,19 @@ fn shown_version(version: &str) -> String {
     }
 }
 
-/// Returns the colour of a state.
-fn tone(state: ClusterCondition) -> &'static str {
-    match state {
-        ClusterCondition::Ok => GOOD,
-        state if state.is_troubled() => BAD,
+/// Returns the color of a cluster. Red is for one that has failed, is stopped or cannot be read.
+fn tone(status: &ClusterStatus) -> &'static str {
+    // A comparison also fails if git is down, which says nothing about the cluster.
+    let is_tree_unread =
+        matches!(status.drift(), Drift::Unknown(UnknownDrift::Failed(_))) && !status.has(Kind::GitDown);
+    let is_unread = is_tree_unread || status.has(Kind::UnreadRecord) || status.has(Kind::Broken);
+    if is_unread || status.has(Kind::SearchFails) {
+        return BAD;
+    }
+
+    match status.word() {
+        ClusterCondition::Unreachable | ClusterCondition::Stopped | ClusterCondition::Failed => BAD,
+        ClusterCondition::Ok if status.problems().is_empty() => GOOD,
         _ => WAIT,
     }
 }

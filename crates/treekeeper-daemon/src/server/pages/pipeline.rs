@@ -118,10 +118,12 @@ impl Cell {
 pub(super) fn tone(state: &CommitState) -> &'static str {
     match state {
         CommitState::Passed => GOOD,
-        CommitState::Deploying | CommitState::Converging | CommitState::Soaking | CommitState::Waiting => {
-            WAIT
-        }
+        CommitState::Deploying
+        | CommitState::Converging
+        | CommitState::Soaking
+        | CommitState::Waiting
+        | CommitState::Rejected => WAIT,
         CommitState::Superseded | CommitState::Blocked => PLAIN,
-        _ => BAD,
+        CommitState::Failed | CommitState::Stopped | CommitState::Unreachable | CommitState::Unknown => BAD,
     }
 }

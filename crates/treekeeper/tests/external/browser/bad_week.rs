@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use base64::Engine;
-use serde_json::json;
+use serde_json::{Value, json};
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use super::driver::{Browser, Setup, wait};
@@ -64,6 +64,21 @@ impl Week {
             .file(cluster, if is_failing { "HTTP 503 from the shop" } else { "" });
     }
 
+    fn resize(&self, width: u32) {
+        let size = json!({ "width": width, "height": 600, "deviceScaleFactor": 1, "mobile": false });
+        self.browser.control("Emulation.setDeviceMetricsOverride", &size);
+    }
+
+    /// Returns the name of the stage whose card is at the top left in a window of this width.
+    fn first_stage(&self, width: u32) -> Value {
+        self.resize(width);
+        self.browser.run(
+            "const cards = [...document.querySelectorAll('.stage')];
+             cards.sort((one, other) => one.offsetTop - other.offsetTop || one.offsetLeft - other.offsetLeft);
+             return cards[0].querySelector('h2').textContent",
+        )
+    }
+
     /// Checks the open page on a desktop and on a phone, and in both themes.
     fn look(&self, name: &str) {
         self.browser
@@ -71,8 +86,7 @@ impl Week {
         for (width, theme) in [(360, "dark"), (1280, "light")] {
             let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": theme }] });
             self.browser.control("Emulation.setEmulatedMedia", &media);
-            let size = json!({ "width": width, "height": 600, "deviceScaleFactor": 1, "mobile": false });
-            self.browser.control("Emulation.setDeviceMetricsOverride", &size);
+            self.resize(width);
             if let Some(directory) = std::env::var_os("TREEKEEPER_TEST_PICTURES") {
                 let height = self.browser.run("return document.documentElement.scrollHeight");
                 let clip = json!({ "x": 0, "y": 0, "width": width, "height": height, "scale": 1 });
@@ -97,6 +111,8 @@ impl Week {
         self.see("suspect");
         self.see("out of memory");
         self.look("failure");
+        assert_eq!(self.first_stage(360), "prod");
+        assert_eq!(self.first_stage(1280), "dev");
         self.browser.press("Raise the workers to 64");
         self.see("Health checks");
         self.look("commit");

@@ -3,6 +3,7 @@
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
+use crate::support::other_client::OtherClient;
 use crate::support::requests::get;
 
 /// The arguments of a daemon that writes nothing.
@@ -106,4 +107,39 @@ fn card_without_stages_shows_a_shared_hold_once() {
     let page = page_with(&address, "/fleet", ">Stopped by ");
     assert_eq!(page.matches("</time>: fire").count(), 1, "{page}");
     assert!(page.contains("syncs until <time "), "{page}");
+}
+
+#[test]
+fn only_a_failed_stopped_or_unreadable_cluster_is_red() {
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+    fixture.configure_clusters("");
+    commit(&fixture, "Eight workers", "/app\n  workers = 8\n");
+    for cluster in fixture.clusters.keys() {
+        fixture.run(&format!("sync --cluster {cluster}")).expect(0);
+    }
+    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'");
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    let shows = |tone: &str, state: &str| {
+        let badge = format!("class=\"tag {tone}\" data-live=\"status\">{state}<");
+        page_with(&address, "/clusters/prod-1/", &badge);
+        page_with(
+            &address,
+            "/fleet",
+            &format!("<section class=\"stage {tone} worst\">\n<h2>prod"),
+        );
+    };
+    shows("good", "ok");
+
+    fixture.run("pause --sync --until 1h --cluster prod-1").expect(0);
+    shows("wait", "paused");
+    let cluster = OtherClient::connect(&fixture.clusters["prod-1"].connect);
+    cluster.set("/app", br#"{"workers":9}"#);
+    shows("wait", "drifted");
+    assert!(!get(&address, "/clusters/prod-1/activity").1.contains("tag bad"));
+
+    // An unreadable record makes the cluster red, although its state is still the drift.
+    cluster.set("/treekeeper/promotion", b"damaged");
+    shows("bad", "drifted");
+    fixture.run("stop --cluster prod-1").expect(0);
+    shows("bad", "stopped");
 }

@@ -20,6 +20,7 @@ use treekeeper_core::controller::Source;
 use treekeeper_core::controller::rollback::Target;
 use treekeeper_core::report::history::Commits;
 use treekeeper_model::Revision;
+use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_sync::operation::Failure;
@@ -38,6 +39,8 @@ const READS_MAX: usize = 16;
 const PATIENCE: Duration = Duration::from_secs(4);
 /// How long a query waits for the newest commit before it uses the last known one.
 const FETCH_MAX: Duration = Duration::from_secs(2);
+/// How long the history of an unchanged cluster is reused.
+const HISTORY_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// A cached answer or error, with its expiry.
 #[derive(Clone, Debug)]
@@ -48,10 +51,19 @@ struct CachedAnswer {
 
 type AnswerReceiver = watch::Receiver<Option<CachedAnswer>>;
 
+/// A read of the history, and the cluster as it was when the read began.
+struct KeptHistory {
+    state: Option<ClusterState>,
+    failed_commit: Option<Revision>,
+    begun: Instant,
+    answer: AnswerReceiver,
+}
+
 /// The reader that answers queries about one cluster.
 pub struct Reader {
     sources: Arc<Sources>,
     answers: Mutex<BTreeMap<Query, AnswerReceiver>>,
+    history: Mutex<Option<KeptHistory>>,
 }
 
 /// The data sources for queries.
@@ -86,6 +98,7 @@ impl Reader {
                 closed: CancellationToken::new(),
             }),
             answers: Mutex::default(),
+            history: Mutex::default(),
         }
     }
 
@@ -104,13 +117,16 @@ impl Reader {
             Query::Monitor => return Ok(Arc::new(Answer::Monitor(published()))),
             _ => {}
         }
-        let mut receiver = self.subscribe(query)?;
-        let found = receiver.wait_for(Option::is_some).await;
-        let found = found.ok().and_then(|found| found.clone());
-        found.map_or_else(
-            || Err(Problem::error("the response was lost")),
-            |found| found.answer,
-        )
+        received(self.subscribe(query)?).await
+    }
+
+    /// Answers [`Query::History`] for a page that is loaded after every change of the status. The history is read again
+    /// only after a sync or a failure, or once a minute.
+    ///
+    /// # Errors
+    /// A history that can't be read.
+    pub async fn recent_history(&self) -> Result<Arc<Answer>, Problem> {
+        received(self.subscribe_to_history()).await
     }
 
     /// Returns the subjects and authors of those commits that the mirror has.
@@ -154,8 +170,41 @@ impl Reader {
             return Err(Problem::busy("too many concurrent requests"));
         }
 
+        let answer = self.start(query.clone());
+        answers.insert(query, answer.clone());
+        Ok(answer)
+    }
+
+    /// Returns a receiver for the history: that of the last read, unless it is out of date or has failed.
+    fn subscribe_to_history(&self) -> AnswerReceiver {
+        let status = self.sources.snapshot.borrow().report.clone();
+        let state = status.known.state();
+        let failed_commit = status.failure().map(|(commit, _)| commit);
+
+        let mut kept = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(kept) = &*kept
+            && kept.state.as_ref() == state
+            && kept.failed_commit.as_ref() == failed_commit
+            && kept.begun.elapsed() < HISTORY_AGE_MAX
+            && !kept.has_expired_error()
+        {
+            return kept.answer.clone();
+        }
+
+        // A query that is already running may have read the history before the change.
+        let answer = self.start(Query::History);
+        *kept = Some(KeptHistory {
+            state: state.cloned(),
+            failed_commit: failed_commit.cloned(),
+            begun: Instant::now(),
+            answer: answer.clone(),
+        });
+        answer
+    }
+
+    /// Starts to compute the answer to a query.
+    fn start(&self, query: Query) -> AnswerReceiver {
         let (answered, answer) = watch::channel(None);
-        answers.insert(query.clone(), answer.clone());
         let sources = Arc::clone(&self.sources);
         let runtime = Handle::current();
         // Operations must stay on one thread; on a separate one, their computation delays no request.
@@ -166,8 +215,27 @@ impl Reader {
             let good_until = Instant::now() + took;
             answered.send_replace(Some(CachedAnswer { answer, good_until }));
         });
-        Ok(answer)
+        answer
     }
+}
+
+impl KeptHistory {
+    fn has_expired_error(&self) -> bool {
+        let found = self.answer.borrow();
+        found
+            .as_ref()
+            .is_some_and(|found| found.answer.is_err() && found.good_until <= Instant::now())
+    }
+}
+
+/// Waits for the answer to a query.
+async fn received(mut receiver: AnswerReceiver) -> Result<Arc<Answer>, Problem> {
+    let found = receiver.wait_for(Option::is_some).await;
+    let found = found.ok().and_then(|found| found.clone());
+    found.map_or_else(
+        || Err(Problem::error("the response was lost")),
+        |found| found.answer,
+    )
 }
 
 impl Sources {

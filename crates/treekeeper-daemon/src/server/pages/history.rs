@@ -10,16 +10,14 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
-use treekeeper_core::status::ClusterStatus;
+use treekeeper_core::report::history::SavedZnode;
 use treekeeper_model::{Revision, printable};
 use treekeeper_sync::action::ActionKind;
 
 use super::changes::{ChangeRange, Changes};
-use super::commit::Commit;
 use super::review::{Review, read_optional};
-use super::{Frame, can_return_to, may, show};
-use crate::server::form::address;
+use super::timeline::{Row, Timeline};
+use super::{Frame, may, show};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
 
@@ -31,80 +29,12 @@ const SAVED_SHOWN_MAX: usize = 200;
 #[template(path = "history.html")]
 struct HistoryPage {
     frame: Frame,
-    rows: Vec<Row>,
+    timeline: Timeline,
     /// The longest time to converge, which fills its bar.
     converge_ms_max: i64,
     /// Whether hosts are still deploying the newest deployment.
     is_converging: bool,
-    /// Entries that can't be read, and why.
-    unreadable: Vec<(u64, String)>,
     may_go_back: bool,
-}
-
-/// A deployment.
-struct Row {
-    number: u64,
-    commit: Commit,
-    at: String,
-    by: String,
-    kind: String,
-    /// Whether the operation deployed its commit.
-    is_deployment: bool,
-    saved: usize,
-    failures: Vec<String>,
-    created: usize,
-    acls: usize,
-    changed: usize,
-    deleted: usize,
-    took: String,
-    converge_ms: Option<i64>,
-    /// The link to the form that rolls back to this deployment; empty if its commit has failed.
-    back: String,
-    is_deployed: bool,
-}
-
-impl Row {
-    fn converged_in(&self) -> String {
-        self.converge_ms.map(took).unwrap_or_default()
-    }
-
-    /// Returns the row of a deployment; `deployed` is the cluster's current commit.
-    fn new(
-        known: &KnownDeployment,
-        commits: &Commits,
-        status: &ClusterStatus,
-        deployed: Option<&str>,
-    ) -> Row {
-        let commit = Commit::new(&known.commit, commits);
-        Row {
-            number: known.number,
-            at: known.at.clone(),
-            by: known.by.clone(),
-            kind: known.kind_text(),
-            is_deployment: known.is_deployment(),
-            // `saved` counts the znodes that were backed up; the losses are skipped and evicted backups.
-            saved: known.saved,
-            failures: known
-                .losses()
-                .map(|loss| format!("the operation {loss}"))
-                .chain(known.failures.clone())
-                .collect(),
-            created: known.created,
-            acls: known.acls,
-            changed: known.changed,
-            deleted: known.deleted,
-            took: known.took(),
-            // A commit that has failed or was rejected in this cluster gets no rollback link.
-            back: if can_return_to(status, &known.commit) {
-                address("/orders/rollback", &[("target", &commit.id)])
-            } else {
-                String::new()
-            },
-            is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
-            converge_ms: known.converge_ms,
-            commit,
-        }
-    }
 }
 
 /// Returns the page of the deployments.
@@ -121,30 +51,14 @@ pub(crate) async fn history(
     };
 
     let status = context.handle.snapshot().report;
-    let mut deployed = status.commit().map(Revision::as_str);
-    let mut rows = Vec::new();
-    let mut unreadable = Vec::new();
-    for deployment in &report.deployments {
-        match deployment {
-            Deployment::Known(known) => {
-                rows.push(Row::new(known, commits, &status, deployed));
-                // An earlier deployment of the same commit is not the current one.
-                if known.is_deployment() {
-                    deployed = None;
-                }
-            }
-            Deployment::Unreadable {
-                number,
-                unreadable: why,
-            } => unreadable.push((*number, why.clone())),
-        }
-    }
+    let timeline = Timeline::of(report, commits, &status);
 
     show(
         StatusCode::OK,
         &HistoryPage {
             frame: Frame::new(&context, &caller, "/history", "History").live(),
-            converge_ms_max: rows
+            converge_ms_max: timeline
+                .rows
                 .iter()
                 .filter_map(|row| row.converge_ms)
                 .max()
@@ -152,8 +66,7 @@ pub(crate) async fn history(
                 .max(1),
             is_converging: status.hosts_unknown().is_none()
                 && status.has(treekeeper_core::status::Kind::HostsConverging),
-            rows,
-            unreadable,
+            timeline,
             may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
         },
     )

@@ -28,6 +28,7 @@ mod sentences;
 mod side_tree;
 mod solr;
 mod steps;
+mod timeline;
 pub(super) mod tree;
 
 use std::borrow::Cow;

@@ -1,4 +1,4 @@
-//! The overview page: one headline, its cause and the next step, and then only what else needs attention.
+//! The overview page: one headline, its cause and the next step, whatever else needs attention, and the last deployments.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +27,7 @@ use super::orders::ActionForm;
 use super::sentences::origin;
 use super::solr::Collections;
 use super::steps::StepView;
+use super::timeline::Timeline;
 use super::{BAD, Frame, Part, may, show};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
@@ -83,6 +84,7 @@ struct Overview {
     total: usize,
     converged: usize,
     missing: usize,
+    timeline: Timeline,
 }
 
 /// A row of the summary.
@@ -151,9 +153,10 @@ pub(crate) async fn overview(
     let report = &snapshot.report;
     let may = |role| may(&context, &caller, role);
     let known = commit::read(&context, report.commits()).await;
-    let (incident, solr) = tokio::join!(
+    let (incident, solr, timeline) = tokio::join!(
         Incident::read(&context, report, &known),
-        Collections::read(&context, report)
+        Collections::read(&context, report),
+        Timeline::recent(&context, report)
     );
 
     let page = Overview {
@@ -161,6 +164,7 @@ pub(crate) async fn overview(
         answers: action.iter().flat_map(Note::of_outcome).collect(),
         incident,
         solr,
+        timeline,
         steps: report
             .steps()
             .iter()
@@ -313,6 +317,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         total,
         converged: converged(report),
         missing: total.saturating_sub(report.hosts().len()),
+        timeline: Timeline::default(),
     }
 }
 

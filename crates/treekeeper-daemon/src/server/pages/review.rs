@@ -15,7 +15,7 @@ use crate::server::RequestContext;
 use crate::server::form::address;
 
 /// How long a page waits for a part that it can do without.
-const OPTIONAL_READ_MAX: Duration = Duration::from_secs(2);
+pub(super) const OPTIONAL_READ_MAX: Duration = Duration::from_secs(2);
 
 /// An action that would be accepted.
 pub(super) struct Review {

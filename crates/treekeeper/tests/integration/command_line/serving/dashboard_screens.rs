@@ -143,3 +143,61 @@ fn only_a_failed_stopped_or_unreadable_cluster_is_red() {
     fixture.run("stop --cluster prod-1").expect(0);
     shows("bad", "stopped");
 }
+
+/// Returns the overview's timeline, without the name of this machine's user.
+fn timeline(page: &str) -> String {
+    let text = text_of(page, "<div id=\"deployments\"", "</section>");
+    let lines = text.lines().filter(|line| *line != "TIME");
+    let lines: Vec<&str> = lines.filter_map(|line| line.split(" by ").next()).collect();
+    lines.join("\n")
+}
+
+#[test]
+fn timeline_shows_deployments_and_rollbacks_with_their_recorded_verdicts() {
+    let fixture = Fixture::new();
+    commit(&fixture, "Unwatched", "/app\n  workers = 1\n");
+    fixture.run("sync").expect(0);
+    fixture.configure(&fixture.health("0s", "rollback"));
+    commit(&fixture, "Eight <workers>", "/app\n  workers = 8\n  /pool\n");
+    fixture.run("sync --wait").expect(0);
+    commit(&fixture, "No workers", "/app\n  workers = 0\n");
+    fixture.run("sync --wait").expect(9);
+
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    insta::assert_snapshot!(timeline(&page_with(&address, "/", ">live<")), @"
+    Last deployments
+    Rollback to Eight &#60;workers> live
+    ID Ada, +1 ~1 -0, #4 rollback
+    No workers failed
+    ID Ada, +0 ~1 -1, #3 sync
+    Eight &#60;workers> passed
+    ID Ada, +1 ~1 -0, #2 sync
+    Unwatched superseded
+    ID Ada, +1 ~0 -0, #1 sync
+    ");
+
+    fixture.session().set("/treekeeper/promotion", b"damaged");
+    let page = page_with(&address, "/", "/treekeeper/promotion");
+    assert!(!timeline(&page).contains("passed"), "{page}");
+}
+
+#[test]
+fn timeline_follows_syncs_and_reports_unreadable_entries() {
+    let fixture = Fixture::new();
+    commit(&fixture, "First", "/app\n  workers = 1\n");
+    fixture.run("sync").expect(0);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    page_with(&address, "/", ">live<");
+
+    let entry = fixture.session().children("/treekeeper/history").remove(0);
+    fixture
+        .session()
+        .set(&format!("/treekeeper/history/{entry}"), b"damaged");
+    commit(&fixture, "Second", "/app\n  workers = 2\n");
+    insta::assert_snapshot!(timeline(&page_with(&address, "/", "Second</b></a> <span class=\"tag live")), @"
+    Last deployments
+    Second live
+    ID Ada, +0 ~1 -0, #2 sync
+    Entry 1 cannot be read: expected value at line 1 column 1
+    ");
+}

@@ -1,0 +1,197 @@
+//! The timeline of a cluster's history, on the history page and on the overview (`entry.html`).
+//!
+//! A deployment shows only a verdict that is recorded.
+
+use std::collections::BTreeSet;
+
+use treekeeper_app::service::Answer;
+use treekeeper_core::promotion::VerdictState;
+use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, KnownDeployment, took};
+use treekeeper_core::status::{Cause, ClusterStatus};
+use treekeeper_model::Revision;
+use treekeeper_model::history::Kind;
+
+use super::commit::Commit;
+use super::review::OPTIONAL_READ_MAX;
+use super::{BAD, GOOD, PLAIN, WAIT, can_return_to};
+use crate::server::RequestContext;
+use crate::server::form::address;
+
+/// The most entries on the overview.
+const RECENT_MAX: usize = 6;
+
+/// The entries of a history, newest first.
+#[derive(Default)]
+pub(super) struct Timeline {
+    pub(super) rows: Vec<Row>,
+    /// Sentences about the entries and verdicts that cannot be read.
+    pub(super) faults: Vec<String>,
+}
+
+/// A deployment, a heal or an edit.
+pub(super) struct Row {
+    pub(super) number: u64,
+    pub(super) commit: Commit,
+    pub(super) at: String,
+    pub(super) by: String,
+    pub(super) kind: String,
+    /// Whether the operation deployed its commit.
+    pub(super) is_deployment: bool,
+    pub(super) saved: usize,
+    pub(super) failures: Vec<String>,
+    pub(super) created: usize,
+    pub(super) acls: usize,
+    pub(super) changed: usize,
+    pub(super) deleted: usize,
+    pub(super) took: String,
+    pub(super) converge_ms: Option<i64>,
+    /// The link to the form that rolls back to this deployment; empty if its commit has failed.
+    pub(super) back: String,
+    pub(super) is_deployed: bool,
+    pub(super) is_rollback: bool,
+    /// The recorded verdict and its color.
+    pub(super) verdict: Option<(&'static str, &'static str)>,
+}
+
+impl Timeline {
+    /// Returns the last deployments, without heals and edits.
+    pub(super) async fn recent(context: &RequestContext, status: &ClusterStatus) -> Timeline {
+        let unread = |why: &str| Timeline {
+            rows: Vec::new(),
+            faults: vec![format!("The history cannot be read: {why}.")],
+        };
+        if status.known.outage.is_some() {
+            return unread("ZooKeeper is unavailable");
+        }
+        let answer = match tokio::time::timeout(OPTIONAL_READ_MAX, context.reader().recent_history()).await {
+            Ok(Ok(answer)) => answer,
+            Ok(Err(problem)) => return unread(problem.message()),
+            Err(_) => return unread("the request timed out"),
+        };
+        let Answer::History(report, commits) = &*answer else {
+            unreachable!("a history answers a question about it");
+        };
+
+        let mut recent = report.clone();
+        recent.deployments.retain(|entry| match entry {
+            Deployment::Known(known) => known.kind.is_deployment(),
+            Deployment::Unreadable { .. } => true,
+        });
+        recent.deployments.truncate(RECENT_MAX);
+        Timeline::of(&recent, commits, status)
+    }
+
+    /// Returns all entries of a history.
+    pub(super) fn of(report: &HistoryReport, commits: &Commits, status: &ClusterStatus) -> Timeline {
+        let mut timeline = Timeline::default();
+        let mut deployed = status.commit().map(Revision::as_str);
+        let mut judged = BTreeSet::new();
+        for entry in &report.deployments {
+            let known = match entry {
+                Deployment::Known(known) => known,
+                Deployment::Unreadable { number, unreadable } => {
+                    timeline
+                        .faults
+                        .push(format!("Entry {number} cannot be read: {unreadable}"));
+                    continue;
+                }
+            };
+
+            let mut row = Row::new(known, commits, status, deployed);
+            if known.is_deployment() {
+                // An earlier deployment of the same commit is not the current one.
+                deployed = None;
+                // A commit has one verdict, which belongs to its last sync. That it had passed then does not show that
+                // a rollback to it has worked.
+                if !row.is_rollback && judged.insert(&known.commit) {
+                    row.verdict = verdict(known, status);
+                } else if row.is_deployed {
+                    row.verdict = verdict(known, status).filter(|(_, tone)| *tone != GOOD);
+                }
+            }
+            timeline.rows.push(row);
+        }
+
+        let unknown = report.failures_unknown.as_ref();
+        timeline
+            .faults
+            .extend(unknown.map(|why| format!("Some verdicts are unknown: {why}.")));
+        timeline
+    }
+}
+
+impl Row {
+    pub(super) fn converged_in(&self) -> String {
+        self.converge_ms.map(took).unwrap_or_default()
+    }
+
+    /// Returns the color of the row's dot.
+    pub(super) fn tone(&self) -> &'static str {
+        self.verdict.map_or(PLAIN, |(_, tone)| tone)
+    }
+
+    /// Returns the row of a deployment; `deployed` is the cluster's current commit.
+    pub(super) fn new(
+        known: &KnownDeployment,
+        commits: &Commits,
+        status: &ClusterStatus,
+        deployed: Option<&str>,
+    ) -> Row {
+        let commit = Commit::new(&known.commit, commits);
+        Row {
+            number: known.number,
+            at: known.at.clone(),
+            by: known.by.clone(),
+            kind: known.kind_text(),
+            is_deployment: known.is_deployment(),
+            // `saved` counts the znodes that were backed up; the losses are skipped and evicted backups.
+            saved: known.saved,
+            failures: known
+                .losses()
+                .map(|loss| format!("the operation {loss}"))
+                .chain(known.failures.clone())
+                .collect(),
+            created: known.created,
+            acls: known.acls,
+            changed: known.changed,
+            deleted: known.deleted,
+            took: known.took(),
+            // A commit that has failed or was rejected in this cluster gets no rollback link.
+            back: if can_return_to(status, &known.commit) {
+                address("/orders/rollback", &[("target", &commit.id)])
+            } else {
+                String::new()
+            },
+            is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
+            is_rollback: known.kind == Kind::Rollback,
+            verdict: None,
+            converge_ms: known.converge_ms,
+            commit,
+        }
+    }
+}
+
+/// Returns the verdict on a deployment's commit and its color, if one is recorded. Any failure outweighs a pass.
+fn verdict(deployment: &KnownDeployment, status: &ClusterStatus) -> Option<(&'static str, &'static str)> {
+    let live_failure = status
+        .failed_tree()
+        .filter(|failed| failed.commit.as_str() == deployment.commit);
+    match live_failure.map(|failed| &failed.cause) {
+        Some(Cause::Stage(_)) => return Some(("suspect", WAIT)),
+        Some(Cause::Verdict(_) | Cause::Hosts(_)) => return Some(("failed", BAD)),
+        None if deployment.failed => return Some(("failed", BAD)),
+        None => {}
+    }
+
+    let verdict = status
+        .reading()?
+        .ledger()?
+        .verdict(&Revision::parse(&deployment.commit)?)?;
+    Some(match verdict.state {
+        VerdictState::Passed => ("passed", GOOD),
+        VerdictState::Failed => ("failed", BAD),
+        VerdictState::Watching => ("watching", WAIT),
+        VerdictState::RolledBack => ("rolled back", PLAIN),
+        VerdictState::Superseded => ("superseded", PLAIN),
+    })
+}

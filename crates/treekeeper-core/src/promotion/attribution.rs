@@ -196,7 +196,8 @@ impl FailedChange {
         lines
     }
 
-    fn name_of(&self, change: &CommitChange) -> String {
+    /// Returns the name of the commit that has made a part of the change; safe to print.
+    pub fn name_of(&self, change: &CommitChange) -> String {
         match &change.commit {
             Some(commit) => self.subjects.name(commit.as_str()),
             None if self.unread.is_empty() => format!("unidentified commits in {}", self.range()),

@@ -9,9 +9,10 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
-use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD, HoldRow};
+use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD, HoldRow, Quotations};
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
 use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
@@ -101,12 +102,13 @@ impl Fact {
         }
     }
 
-    /// Returns the label and the content.
-    fn shown(self, frame: &Frame) -> (&'static str, Vec<Part>) {
-        let hold = match self {
+    /// Returns the label and the content. The reason of a hold loses an error that the page has already quoted.
+    fn shown(self, frame: &Frame, quotations: &mut Quotations) -> (&'static str, Vec<Part>) {
+        let mut hold = match self {
             Fact::Sentence(label, text) => return (label, frame.words(text)),
             Fact::Hold(hold) => hold,
         };
+        hold.reason = hold.reason.and_then(|reason| quotations.condense(&reason));
         let mut parts = frame.words(&hold.scope);
         parts.extend(origin(&hold));
         (hold.label, parts)
@@ -152,7 +154,13 @@ pub(crate) async fn overview(
 
     let report = &snapshot.report;
     let may = |role| may(&context, &caller, role);
-    let known = commit::read(&context, report.commits()).await;
+    let mut ids = report.commits();
+    let suspects = report
+        .failed_change()
+        .into_iter()
+        .flat_map(FailedChange::named_commits);
+    ids.extend(suspects.map(ToString::to_string));
+    let known = commit::read(&context, ids).await;
     let (incident, solr, timeline) = tokio::join!(
         Incident::read(&context, report, &known),
         Collections::read(&context, report),
@@ -283,12 +291,27 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
     };
     let total = report.convergence().map_or(0, |hosts| hosts.total);
     let Briefing { headline, cause } = report.briefing();
+
+    // The cause quotes an error in full, so the holds and the hosts leave it out.
+    let mut quotations = Quotations::of(report);
+    for quoting in report.failure().map(|(_, cause)| cause).iter().chain(&cause) {
+        quotations.condense(quoting);
+    }
     let facts = facts(snapshot, cause);
     let (mut reasons, conflict_lines) = blockers(report);
     reasons.retain(|reason| !facts.iter().any(|fact| fact.text().contains(reason)));
 
+    let facts = facts
+        .into_iter()
+        .map(|fact| fact.shown(&frame, &mut quotations))
+        .collect();
+    let mut hosts: Vec<HostView> = hosts.take(HOSTS_MAX).collect();
+    for host in &mut hosts {
+        host.error = quotations.condense(&host.error).unwrap_or_default();
+    }
+
     Overview {
-        facts: facts.into_iter().map(|fact| fact.shown(&frame)).collect(),
+        facts,
         frame,
         headline,
         commits: Vec::new(),
@@ -313,7 +336,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
             .and_then(|reading| RolloutReport::of(reading.cluster()))
             .map(|it| it.text(Timestamp::now()))
             .unwrap_or_default(),
-        hosts: hosts.take(HOSTS_MAX).collect(),
+        hosts,
         total,
         converged: converged(report),
         missing: total.saturating_sub(report.hosts().len()),

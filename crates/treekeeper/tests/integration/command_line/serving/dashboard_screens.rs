@@ -201,3 +201,51 @@ fn timeline_follows_syncs_and_reports_unreadable_entries() {
     Entry 1 cannot be read: expected value at line 1 column 1
     ");
 }
+
+#[test]
+fn failure_lists_each_znode_once_under_its_last_commit() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "report"));
+    let tree =
+        |workers: usize, size: usize| format!("/app\n  workers = {workers}\n  /pool\n    size = {size}\n");
+    commit(&fixture, "Good", &tree(8, 1));
+    fixture.run("sync --wait").expect(0);
+    commit(&fixture, "A larger pool", &tree(9, 2));
+    commit(&fixture, "No workers", &tree(0, 2));
+    fixture.run("sync --wait").expect(9);
+
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    let page = page_with(&address, "/", "workers = 8");
+    insta::assert_snapshot!(text_of(&page, "<dd class=\"changed", "</dd>"), @"
+    any change since the last commit that passed may be the cause:
+    A larger pool ID Ada, TIME
+    change /app/pool
+    ~ size = 1 -> 2
+    and 1 znode that a later commit changed again
+    No workers ID Ada, TIME
+    change /app
+    ~ workers = 8 -> 0
+    ");
+}
+
+#[test]
+fn overview_quotes_the_error_of_a_host_once() {
+    let fixture = Fixture::new();
+    let good = commit(&fixture, "Good", "/app\n  workers = 8\n");
+    fixture.run("sync").expect(0);
+    commit(&fixture, "Bad", "/app\n  workers = 0\n");
+    fixture.run("sync").expect(0);
+    let error = "the deploy exited with code 1: workers must be positive";
+    let host = serde_json::json!({ "version": good, "error": error });
+    fixture
+        .session()
+        .create_ephemeral("/hosts/web", host.to_string().as_bytes());
+    fixture
+        .treekeeper
+        .run(&["stop", "--reason", &format!("web failed: {error}")])
+        .expect(0);
+
+    let (_daemon, address) = fixture.serve(&PASSIVE);
+    let page = page_with(&address, "/", "</time>: web failed");
+    assert_eq!(page.matches("must be positive").count(), 1, "{page}");
+}

@@ -86,6 +86,7 @@ fn card_without_stages_shows_a_shared_hold_once() {
     }
     let (_daemon, address) = fixture.serve(&PASSIVE);
     let page = page_with(&address, "/fleet", ">Up to date.<");
+    assert!(!page.contains("<nav"), "{page}");
     insta::assert_snapshot!(text_of(&page, "<section class=\"stage", "</section>"), @"
     Clusters
     Eight workers TIME

@@ -254,6 +254,29 @@ fn conflict_override_requires_admin_and_covers_only_reviewed_paths() {
 }
 
 #[test]
+fn drift_leads_to_its_capture_its_ownership_rule_and_its_repair() {
+    let fixture = Fixture::for_daemon();
+    fixture.run("sync").expect(0);
+    fixture.session().create("/app/state", b"");
+    let dashboard = Dashboard::start(&fixture, "operator");
+    wait("the drift", || {
+        dashboard.page("/").contains("href=\"/drift\">Review the drift")
+    });
+
+    let page = dashboard.page("/drift");
+    assert!(
+        page.contains("treekeeper capture") && page.contains("[ownership]"),
+        "{page}"
+    );
+    let form = dashboard.page(&format!(
+        "/orders/heal{}",
+        between(&page, "href=\"/orders/heal", "\"")
+    ));
+    assert_eq!(dashboard.submit(&form)["state"], "succeeded");
+    assert!(!fixture.session().exists("/app/state"));
+}
+
+#[test]
 fn activity_page_marks_resolved_drift_as_good() {
     let fixture = blocked("conflict");
     let dashboard = Dashboard::start(&fixture, "viewer");

@@ -1,6 +1,6 @@
 //! A bad week on the pipeline page, with Apache ZooKeeper.
 //!
-//! With `TREEKEEPER_TEST_PICTURES` set to a directory, it saves a picture of each state there.
+//! With `TREEKEEPER_TEST_PICTURES` set to a directory, it saves a picture of each state there; see `scripts/pictures`.
 
 use std::fs;
 use std::path::Path;
@@ -81,8 +81,6 @@ impl Week {
 
     /// Checks the open page on a desktop and on a phone, and in both themes.
     fn look(&self, name: &str) {
-        self.browser
-            .control("Emulation.setScrollbarsHidden", &json!({ "hidden": true }));
         for (width, theme) in [(360, "dark"), (1280, "light")] {
             let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": theme }] });
             self.browser.control("Emulation.setEmulatedMedia", &media);
@@ -113,6 +111,11 @@ impl Week {
         self.look("failure");
         assert_eq!(self.first_stage(360), "prod");
         assert_eq!(self.first_stage(1280), "dev");
+        self.browser.click("a[href='/clusters/prod-2/']");
+        self.see("workers = 8 -> 64");
+        self.see("Last deployments");
+        self.look("overview");
+        self.browser.press("Fleet");
         self.browser.press("Raise the workers to 64");
         self.see("Health checks");
         self.look("commit");
@@ -198,14 +201,19 @@ fn operator_recovers_a_fleet_from_failures_on_the_pipeline_page() {
             },
         )
     };
-    let fixture = Fixture::builder()
+    let mut fixture = Fixture::builder()
         .clusters_on(["dev-1", "prod-1", "prod-2", "prod-3"].map(chroot))
         .build();
+    fixture.treekeeper = fixture
+        .treekeeper
+        .with_environment("TREEKEEPER_ACTOR", "treekeeper@ops-1");
     fixture.configure_clusters(&(health(&fixture.treekeeper) + STAGES));
     let week = Week {
         fixture,
         browser: Browser::start(Setup::default()),
     };
+    week.browser
+        .control("Emulation.setScrollbarsHidden", &json!({ "hidden": true }));
     let good = week.push("Run the shop with 8 workers", 8);
     let token = week.fixture.token("ada --role admin");
     let (_daemon, address) = week.fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);

@@ -8,6 +8,7 @@ pub mod format;
 pub mod init;
 mod new_files;
 mod repository_file;
+pub mod review;
 pub(super) mod schemas;
 pub mod validate;
 pub mod worktree;

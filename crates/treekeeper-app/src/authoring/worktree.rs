@@ -17,7 +17,7 @@ use crate::settings::Settings;
 pub struct Worktree {
     /// The directory whose files are planned; with layers, the top of the clone.
     pub directory: PathBuf,
-    _snapshot: Snapshot,
+    pub(super) snapshot: Snapshot,
 }
 
 impl Worktree {
@@ -56,7 +56,7 @@ impl Worktree {
         settings.replace_repository(&snapshot, path);
         Ok(Worktree {
             directory: own.unwrap_or(top).to_owned(),
-            _snapshot: snapshot,
+            snapshot,
         })
     }
 }
@@ -71,7 +71,7 @@ pub(super) fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
 
 /// Returns the configured layers in the clone of an absolute directory, and the nearest directory with tree files or a
 /// repository file, if it replaces them.
-fn candidates<'a>(configured: &str, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
+pub(super) fn candidates<'a>(configured: &str, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
     let top = git::top_of_clone(directory).unwrap_or(directory);
     let layers: Vec<PathBuf> = configured
         .split(':')

@@ -104,6 +104,13 @@ impl Sources {
         Ok((files::joined(&layers)?, stage))
     }
 
+    /// Returns whether a top-level key is set, for all clusters or in the section of this one.
+    pub fn sets(&self, cluster: Option<&str>, key: &str) -> bool {
+        let section = cluster.and_then(|name| self.shared.clusters.get(name));
+        let mut tables = self.layers.iter().map(|layer| &layer.table).chain(section);
+        tables.any(|table| table.contains_key(key))
+    }
+
     /// Returns the layers of a cluster, of which the last is its section.
     pub(super) fn layers_of(&self, name: &str) -> Result<Vec<Layer>, Problem> {
         let mut table = self.shared.clusters[name].clone();

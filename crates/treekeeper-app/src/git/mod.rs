@@ -23,6 +23,7 @@ mod halt;
 mod history;
 mod holder;
 mod listing;
+pub mod local_commits;
 mod mask;
 mod mirror;
 mod object_id;
@@ -59,7 +60,7 @@ pub use server_path::{commit_page, server_path};
 pub use text::escape;
 pub use url::GitUrl;
 pub use version::version;
-pub use worktree::{Snapshot, WorktreeError, has_remote, keeps_line_endings, stage};
+pub use worktree::{Snapshot, WorktreeError, has_remote, is_shallow, keeps_line_endings, stage};
 
 /// Receives the bytes of files as git prints them.
 pub trait FileSink {

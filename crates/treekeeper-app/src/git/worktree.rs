@@ -50,44 +50,20 @@ impl Snapshot {
     /// # Errors
     /// Files that cannot be read, a failure of git.
     pub fn of(top: &Path) -> Result<Snapshot, WorktreeError> {
-        let mut snapshot = Snapshot {
-            directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
-            lacks_history: false,
-            omitted: Vec::new(),
-        };
+        let is_clone = top_of_clone(top).is_some();
+        let mut snapshot = Snapshot::empty(top, is_clone)?;
         let bare = snapshot.repository();
         let index = snapshot.directory.path().join("index");
-
-        let is_clone = top_of_clone(top).is_some();
         let rev_parse = |arguments: &[&str]| run(git(top).arg("rev-parse").args(arguments));
-        let format = if is_clone {
-            rev_parse(&["--show-object-format"])?
-        } else {
-            "sha1".to_owned()
-        };
-        run(git(top)
-            .args([
-                "init",
-                "--quiet",
-                "--bare",
-                "--initial-branch=worktree",
-                "--object-format",
-                &format,
-            ])
-            .arg(&bare))?;
 
-        // Borrow the clone's objects and copy its index, so that only changed files are stored.
+        // Copy the clone's index, so that only changed files are stored.
         let mut parent = None;
         let mut is_partial = false;
         if is_clone {
-            let place = |name| rev_parse(&["--path-format=absolute", "--git-path", name]);
-            fs::write(bare.join("objects/info/alternates"), place("objects")? + "\n")?;
-            copy_index(Path::new(&place("index")?), &index)?;
-
+            copy_index(Path::new(&place_of(top, "index")?), &index)?;
             // The history of a shallow or partial clone cannot be fetched.
-            let promisors = r"^(remote\..*\.promisor|extensions\.partialclone)$";
-            is_partial = run(git(top).args(["config", "--get-regexp", promisors])).is_ok();
-            snapshot.lacks_history = is_partial || rev_parse(&["--is-shallow-repository"])? == "true";
+            is_partial = is_partial_clone(top);
+            snapshot.lacks_history = is_partial || is_shallow(top);
             if !snapshot.lacks_history {
                 parent = rev_parse(&["--verify", "--quiet", "HEAD"]).ok();
             }
@@ -110,32 +86,87 @@ impl Snapshot {
         }
         let tree = run(staging().arg("write-tree"))?;
 
-        let mut commit = git(&bare);
-        commit.env("GIT_DIR", &bare).args([
-            "-c",
-            "user.name=treekeeper",
-            "-c",
-            "user.email=treekeeper@localhost",
-        ]);
-        commit.args(["commit-tree", "--no-gpg-sign", "-m", "Working tree", &tree]);
-        let commit = run(commit.args(parent.iter().flat_map(|parent| ["-p", parent])))?;
-        run(git(&bare)
-            .env("GIT_DIR", &bare)
-            .args(["update-ref", "HEAD", &commit]))?;
+        snapshot.commit(&tree, parent.as_deref())?;
         Ok(snapshot)
+    }
+
+    /// Returns a temporary repository without a commit. If `borrows`, it has the objects of the repository at `top`.
+    ///
+    /// # Errors
+    /// A failure of git.
+    pub fn empty(top: &Path, borrows: bool) -> Result<Snapshot, WorktreeError> {
+        let snapshot = Snapshot {
+            directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
+            lacks_history: false,
+            omitted: Vec::new(),
+        };
+        let bare = snapshot.repository();
+        let format = if borrows {
+            run(git(top).args(["rev-parse", "--show-object-format"]))?
+        } else {
+            "sha1".to_owned()
+        };
+        run(git(top)
+            .args([
+                "init",
+                "--quiet",
+                "--bare",
+                "--initial-branch=worktree",
+                "--object-format",
+                &format,
+            ])
+            .arg(&bare))?;
+        if borrows {
+            fs::write(
+                bare.join("objects/info/alternates"),
+                place_of(top, "objects")? + "\n",
+            )?;
+        }
+        Ok(snapshot)
+    }
+
+    /// Replaces the history by two commits with the trees of `base` and `head`, and returns their ids. A mirror of
+    /// them is small, and needs no other commit of the clone.
+    ///
+    /// # Errors
+    /// A failure of git.
+    pub fn stack(&mut self, base: &str, head: &str) -> Result<[String; 2], WorktreeError> {
+        let [base, head] =
+            [base, head].map(|commit| run(self.git().arg("rev-parse").arg(format!("{commit}^{{tree}}"))));
+        let lower = self.commit(&base?, None)?;
+        let upper = self.commit(&head?, Some(&lower))?;
+        self.lacks_history = false;
+        Ok([lower, upper])
+    }
+
+    /// Commits a tree as the tip of the branch, and returns its id.
+    fn commit(&self, tree: &str, parent: Option<&str>) -> Result<String, WorktreeError> {
+        let commit = run(self
+            .git()
+            .args([
+                "-c",
+                "user.name=treekeeper",
+                "-c",
+                "user.email=treekeeper@localhost",
+            ])
+            .args(["commit-tree", "--no-gpg-sign", "-m", "Working tree", tree])
+            .args(parent.iter().flat_map(|parent| ["-p", parent])))?;
+        run(self.git().args(["update-ref", "HEAD", &commit]))?;
+        Ok(commit)
+    }
+
+    fn git(&self) -> Command {
+        let bare = self.repository();
+        let mut git = git(&bare);
+        git.env("GIT_DIR", &bare);
+        git
     }
 
     /// Returns the committed bytes of a file, whose name is relative to the repository's root.
     pub(super) fn file(&self, name: &Path) -> Result<Vec<u8>, WorktreeError> {
-        let bare = self.repository();
         let mut object = OsString::from("HEAD:");
         object.push(name);
-        output(
-            git(&bare)
-                .env("GIT_DIR", &bare)
-                .args(["cat-file", "blob"])
-                .arg(object),
-        )
+        output(self.git().args(["cat-file", "blob"]).arg(object))
     }
 
     /// Returns the bare repository.
@@ -289,7 +320,23 @@ pub fn has_remote(top: &Path, url: &str) -> bool {
     run(git(top).args(["config", "remote.origin.url"])).is_ok_and(|origin| origin == url)
 }
 
-fn git(directory: &Path) -> Command {
+/// Returns the absolute path of a file in a repository's git directory.
+fn place_of(top: &Path, name: &str) -> Result<String, WorktreeError> {
+    run(git(top).args(["rev-parse", "--path-format=absolute", "--git-path", name]))
+}
+
+/// Returns whether a clone lacks the older commits.
+pub fn is_shallow(top: &Path) -> bool {
+    run(git(top).args(["rev-parse", "--is-shallow-repository"])).is_ok_and(|answer| answer == "true")
+}
+
+/// Returns whether a clone fetches objects only when it needs them.
+pub(super) fn is_partial_clone(top: &Path) -> bool {
+    let promisors = r"^(remote\..*\.promisor|extensions\.partialclone)$";
+    run(git(top).args(["config", "--get-regexp", promisors])).is_ok()
+}
+
+pub(super) fn git(directory: &Path) -> Command {
     let mut git = Command::new("git");
     git.current_dir(directory).stdin(Stdio::null());
     for name in LOCATIONS {
@@ -299,7 +346,7 @@ fn git(directory: &Path) -> Command {
 }
 
 /// Runs git and returns its output without the last newline.
-fn run(git: &mut Command) -> Result<String, WorktreeError> {
+pub(super) fn run(git: &mut Command) -> Result<String, WorktreeError> {
     Ok(String::from_utf8_lossy(&output(git)?)
         .trim_end_matches('\n')
         .to_owned())

@@ -16,6 +16,7 @@ mod own_znodes;
 mod performed;
 mod query;
 mod retry;
+mod review;
 pub mod several;
 
 use std::sync::Arc;

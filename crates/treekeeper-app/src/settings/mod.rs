@@ -25,7 +25,7 @@ use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Layers, Ownership, printable};
+use treekeeper_model::{AllowKind, Layers, Ownership, printable};
 use treekeeper_sources::layer::{LayerLimits, Rules};
 use treekeeper_sources::treefile::ParseLimits;
 use treekeeper_sync::plan::JUTE_MAXBUFFER;
@@ -62,6 +62,8 @@ pub struct Settings {
     stage: Option<Stage>,
     /// Whether the repository is the snapshot of a shallow or partial clone.
     lacks_history: bool,
+    /// Whether a file or the environment sets `allow_from_git`.
+    has_allow_from_git: bool,
 }
 
 impl Settings {
@@ -114,6 +116,7 @@ impl Settings {
             section: name.map(str::to_owned),
             stage: stage.flatten(),
             lacks_history: false,
+            has_allow_from_git: sources.sets(name, "allow_from_git"),
             config,
         })
     }
@@ -343,6 +346,29 @@ impl Settings {
         if let Some(path) = path {
             keys.path = PathKey::One(path);
         }
+    }
+
+    /// Keeps only the settings that concern a commit and its limits, for a review without a cluster. Unless the
+    /// configuration says otherwise, the cluster is assumed to accept all `[[allow]]` entries.
+    pub fn forget_cluster(&mut self) {
+        let config = std::mem::take(&mut self.config);
+        self.stage = None;
+        self.config = Config {
+            allow_from_git: if self.has_allow_from_git {
+                config.allow_from_git
+            } else {
+                vec![AllowKind::Reindex, AllowKind::Prune, AllowKind::Delete]
+            },
+            overlay: config.overlay,
+            mount: config.mount,
+            git: config.git,
+            roots: config.roots,
+            delete: config.delete,
+            ownership: config.ownership,
+            secrets: config.secrets,
+            limits: config.limits,
+            ..Config::default()
+        };
     }
 
     /// Returns the URL of the configured repository.

@@ -19,6 +19,7 @@ enum RedactionScope {
     EveryValue,
     /// The values that release 0.1.0 treated as secrets.
     NamedSecrets,
+    Nothing,
 }
 
 impl Redaction {
@@ -34,6 +35,20 @@ impl Redaction {
         Redaction { key, names, reach }
     }
 
+    /// Returns the redaction of a snapshot that is made from a commit, and never leaves memory.
+    pub fn none() -> Redaction {
+        Redaction {
+            key: HashKey::new([0; 16]),
+            names: Vec::new(),
+            reach: RedactionScope::Nothing,
+        }
+    }
+
+    /// Returns whether all data stay as they are.
+    pub fn is_none(&self) -> bool {
+        self.reach == RedactionScope::Nothing
+    }
+
     /// Returns the key.
     pub fn key(&self) -> &HashKey {
         &self.key
@@ -46,6 +61,9 @@ impl Redaction {
 
     /// Returns data with the same properties, each value hashed; raw data are the property `string_value`.
     pub fn over(&self, data: &[u8]) -> Vec<u8> {
+        if self.is_none() {
+            return data.to_vec();
+        }
         let meaning = decode(data);
         if matches!(meaning, NodeData::Raw(_)) && !self.hides(&Text::from("string_value")) {
             return data.to_vec();
@@ -66,6 +84,9 @@ impl Redaction {
     /// Prepares the redacted data `old` for a comparison with the unredacted data `new`: properties that are equal in
     /// both get their clear values.
     pub fn beside(&self, old: &[u8], new: &[u8]) -> Vec<u8> {
+        if self.is_none() {
+            return old.to_vec();
+        }
         let new: Properties = decode(new).into_properties();
         let clear = |(key, hash): (Text, Value)| {
             let same = new

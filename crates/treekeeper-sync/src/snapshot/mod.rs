@@ -4,6 +4,7 @@
 //! Every value is redacted with a key that is in the file, so anyone who has the file can guess weak values. This
 //! module writes and parses snapshots; file access is up to the shell.
 
+mod of_commit;
 mod read;
 #[cfg(test)]
 mod tests;

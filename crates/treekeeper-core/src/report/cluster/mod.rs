@@ -2,6 +2,7 @@
 
 pub mod activity;
 pub(super) mod backup;
+pub mod base;
 pub mod blame;
 pub mod history;
 pub mod hosts;

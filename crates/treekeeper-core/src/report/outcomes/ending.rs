@@ -14,6 +14,7 @@ use treekeeper_sync::reconciler;
 use super::check::ServerCheck;
 use super::follow_up;
 use crate::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
+use crate::report::base::BaseReport;
 
 pub use crate::report::cluster::backup::backup;
 use treekeeper_sync::remedies::{Command, sentence};
@@ -89,6 +90,9 @@ pub struct Ending {
     /// The snapshot that was planned over, if it was not the live tree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<SnapshotReport>,
+    /// The merge base that was planned against instead of a cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub base: Option<BaseReport>,
     /// The working tree that was planned instead of a commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory: Option<String>,
@@ -153,6 +157,7 @@ impl Ending {
                 _ => None,
             },
             snapshot: None,
+            base: None,
             directory: None,
             // The zxid dates the tree that was planned, which an applied plan has changed since.
             zxid: match receipt.outcome {

@@ -19,7 +19,7 @@ const READS_GIT: &str = "apply approve blame capture collections diff doctor fle
 /// The commands that act on all clusters.
 const FLEET_ACTIONS: &str = "approve fleet promote reject";
 /// The options that keep a command from running in a daemon.
-const LOCAL_OPTIONS: [&str; 4] = ["--out", "--worktree", "--against", "--show-secrets"];
+const LOCAL_OPTIONS: [&str; 5] = ["--out", "--worktree", "--against", "--base", "--show-secrets"];
 
 /// The options that a reader needs in the commands of hints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

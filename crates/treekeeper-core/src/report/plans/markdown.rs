@@ -20,7 +20,6 @@ use crate::outcome::blockers;
 use crate::report::check::accepted;
 use crate::report::follow_up;
 use crate::report::hint::{Invocation, Scope};
-use crate::report::snapshot::SnapshotReport;
 use crate::report::summary::restricted;
 use crate::status::next;
 
@@ -46,6 +45,11 @@ const REASONS_MAX: usize = 20;
 pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> String {
     let mut out = String::new();
     match &receipt.outcome {
+        Outcome::Planned if view.base.is_some_and(|base| base.fault.is_some()) => {
+            out.push_str("**The files are valid, but there is no plan.**\n");
+            about(receipt, view, reader, &mut out);
+            warnings(receipt, &mut out);
+        }
         Outcome::Planned | Outcome::InSync | Outcome::Applied => {
             let plan = receipt.plan.clone().unwrap_or_default();
             out.push_str(&format!("**{}**\n", summary(&plan, &receipt.batches)));
@@ -138,9 +142,11 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation, out: &mut 
         (None, None) => return,
     };
 
-    let against = view
-        .snapshot
-        .map_or_else(|| "the live tree".to_owned(), SnapshotReport::reported);
+    let against = match (view.base, view.snapshot) {
+        (Some(base), _) => format!("the merge base {}; the cluster was not read", span(&base.name())),
+        (None, Some(snapshot)) => snapshot.reported(),
+        (None, None) => "the live tree".to_owned(),
+    };
     out.push_str(&format!("\n{subject}, against {against}.\n"));
 
     let Some(server_check) = &receipt.server_check else {

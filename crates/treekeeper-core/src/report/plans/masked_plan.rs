@@ -15,6 +15,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
 use crate::outcome::reasons;
+use crate::report::base::BaseReport;
 use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;
 use crate::report::snapshot::SnapshotReport;
@@ -49,6 +50,8 @@ pub struct MaskedPlan {
     pub is_saved: bool,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<SnapshotReport>,
+    /// The merge base that was planned against instead of a cluster.
+    pub base: Option<BaseReport>,
     /// The working tree that was planned instead of a commit.
     pub(crate) directory: Option<String>,
 }
@@ -90,6 +93,7 @@ impl MaskedPlan {
             names_branch: false,
             is_saved: false,
             against: None,
+            base: None,
             directory: None,
         }
     }
@@ -162,7 +166,8 @@ impl MaskedPlan {
     fn is_review(&self) -> bool {
         let is_named =
             self.names_branch || self.receipt.is_of_other_branch || self.receipt.requested.revision.is_some();
-        self.kind == PlanKind::Pending && (is_named || self.against.is_some() || self.directory.is_some())
+        let is_offline = self.against.is_some() || self.base.is_some();
+        self.kind == PlanKind::Pending && (is_named || is_offline || self.directory.is_some())
     }
 
     /// Returns the next steps after the plan.
@@ -286,6 +291,7 @@ impl MaskedPlan {
             value_width: DisplayOptions::default().value_width,
             is_drift: self.kind == PlanKind::Drift,
             snapshot: self.against.as_ref(),
+            base: self.base.as_ref(),
             directory: self.directory.as_deref(),
             items_max,
         }

@@ -11,6 +11,7 @@ use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
 use treekeeper_sync::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
 use treekeeper_sync::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY, orphans_go_by};
 
+use crate::report::base::BaseReport;
 use crate::report::ending::Ending;
 use crate::report::follow_up::planned_reloads;
 use crate::report::snapshot::SnapshotReport;
@@ -26,6 +27,8 @@ pub struct PlanView<'a> {
     pub is_drift: bool,
     /// The snapshot that was planned over, if it was not the live tree.
     pub snapshot: Option<&'a SnapshotReport>,
+    /// The merge base that was planned against instead of a cluster.
+    pub base: Option<&'a BaseReport>,
     /// The working tree that was planned instead of a commit.
     pub directory: Option<&'a str>,
     /// How many items of each list are in the JSON; `None` for all.
@@ -103,6 +106,7 @@ fn options(secrets: Secrets<'_>) -> DisplayOptions<'_> {
 pub fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) -> fmt::Result {
     let ending = Ending {
         snapshot: view.snapshot.cloned(),
+        base: view.base.cloned(),
         directory: view.directory.map(str::to_owned),
         ..Ending::of_command(receipt)
     };
@@ -131,6 +135,7 @@ pub fn masked_json(receipt: &Receipt) -> String {
         value_width: None,
         is_drift: false,
         snapshot: None,
+        base: None,
         directory: None,
         items_max: None,
     };

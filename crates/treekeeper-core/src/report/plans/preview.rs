@@ -23,6 +23,12 @@ impl MaskedPlan {
             .against
             .iter()
             .map(|it| format!("Planned against {}, by {}.", it.reported(), it.by));
+        let base = self.base.iter().map(|base| {
+            format!(
+                "Planned against the merge base {}; the cluster was not read.",
+                base.name()
+            )
+        });
         let name = |commit: &Revision| named_commit(commit.as_str(), self.receipt.subject.as_deref());
         let subject = match (&self.directory, &self.receipt.revision) {
             _ if !is_text || !self.is_made() => None,
@@ -39,7 +45,7 @@ impl MaskedPlan {
                 )
             }),
         };
-        against.chain(subject).map(Line::Text).collect()
+        against.chain(base).chain(subject).map(Line::Text).collect()
     }
 
     /// Returns the line after a plan that the server check has accepted.
@@ -146,7 +152,7 @@ impl MaskedPlan {
         let differs = if is_drift {
             self.plan.has_differences()
         } else {
-            !self.plan.is_empty()
+            !self.plan.is_empty() || self.base.as_ref().is_some_and(|base| base.fault.is_some())
         };
         match Exit::of_receipt(receipt) {
             Exit::Done

@@ -132,6 +132,10 @@ impl Deployment<'_> {
                     .with_remedy(Fix::ConfigureDecryption),
             );
         }
+        // Against a base, nothing is decrypted, and the caller names the files that differ.
+        if self.is_against_base() {
+            return None;
+        }
         for message in messages.take(REASONS_MAX) {
             receipt.warn_once(format!(
                 "encrypted, not compared: {message} [{}]",

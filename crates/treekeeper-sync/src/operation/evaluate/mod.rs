@@ -116,6 +116,13 @@ pub async fn read_files(
     Ok(commit)
 }
 
+impl Deployment<'_> {
+    /// Returns whether the plan is against the base of a pull request instead of a cluster.
+    pub fn is_against_base(&self) -> bool {
+        self.redaction.is_some_and(Redaction::is_none)
+    }
+}
+
 impl Subject<'_> {
     /// Returns the deployment, unless this is an edit.
     pub fn deployment<'a>(&'a self, reading: &'a Reading<'_>) -> Option<Deployment<'a>> {

@@ -227,7 +227,7 @@ impl Deployment<'_> {
     /// Warns of one-line values that an editor has probably ended with a newline.
     fn warn_of_final_newlines(&self, plan: &Plan, live: &LiveTree, receipt: &mut Receipt) {
         // A snapshot does not show how a redacted value ends.
-        if self.redaction.is_some() {
+        if self.redaction.is_some() && !self.is_against_base() {
             return;
         }
         let unexpected = super::newlines::unexpected(plan, live);

@@ -1,9 +1,10 @@
-//! `plan`: shows the changes and the blockers of a sync, against the live tree or a snapshot.
+//! `plan`: shows the changes and the blockers of a sync, against the live tree, a snapshot or a merge base.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use treekeeper_app::Problem;
+use treekeeper_app::authoring::review::{Review, ReviewRequest};
 use treekeeper_app::authoring::worktree::Worktree;
 use treekeeper_app::deploy::snapshot;
 use treekeeper_app::service::{Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet};
@@ -29,6 +30,8 @@ const EXAMPLES: &str = "Examples:
   treekeeper plan
   # Include the edits that you have not committed
   treekeeper plan --worktree
+  # Review a pull request in its clone, without a cluster
+  treekeeper plan --base origin/main
   # Preview the sync in every cluster
   treekeeper plan --fleet
   # Also check that the server would accept the plan
@@ -72,6 +75,10 @@ pub struct PlanArgs {
     /// Plan against a snapshot from `export --snapshot` (- for standard input), without connecting to ZooKeeper
     #[arg(long, value_name = "FILE", conflicts_with = "server")]
     against: Option<PathBuf>,
+    /// Plan as if the merge base of REV and the commit were deployed, without connecting to ZooKeeper or Solr.
+    /// Without --url, the commit is HEAD of the current clone
+    #[arg(long, value_name = "REV", conflicts_with_all = ["out", "server", "against", "fleet"])]
+    base: Option<String>,
     /// Show long values in full
     #[arg(long)]
     full: bool,
@@ -112,6 +119,12 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     if options.fleet {
         return plan_fleet(global, options, &preview, view);
     }
+    if let Some(base) = &options.base {
+        let mut answer = against_base(global, options, base, &preview)?;
+        output::reveal(&mut answer, options.show_secrets);
+        return output::print_answer(&answer, view);
+    }
+
     // A plan that reads and writes no local files is an ordinary query, which a daemon can answer too.
     let has_files = options.out.is_some() || options.worktree.is_some() || options.against.is_some();
     if !has_files && (global.branch.is_none() || options.server.is_set()) {
@@ -137,6 +150,26 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         _ => {}
     }
     Ok(exit)
+}
+
+/// Plans a pull request from git alone.
+fn against_base(
+    global: &Global,
+    options: &PlanArgs,
+    base: &str,
+    preview: &SyncPreview,
+) -> Result<Answer, Problem> {
+    hints::add(|reader| reader.add(Scope::Plan, "--base", Some(base)));
+    let request = ReviewRequest {
+        base,
+        revision: options.revision.as_deref().or(global.branch.as_deref()),
+        worktree: options.worktree.as_deref(),
+        url: global.url.as_deref(),
+    };
+    let mut settings = global.settings_without_cluster()?;
+    let review = Review::replace_repository(&mut settings, &request)?;
+    let mut print_event = say::event_printer(global.quiet);
+    ClusterService::plan_against_base(&settings, &review.commits, preview, &mut print_event)
 }
 
 /// Plans with a working tree or a snapshot, or saves the plan; also returns whether it was saved.

@@ -1,6 +1,7 @@
 //! Plans and their formats.
 
 pub(super) mod against;
+mod base;
 pub(super) mod formats;
 pub(super) mod markdown;
 pub(super) mod saved_plans;

@@ -1,0 +1,47 @@
+//! The commits of a repository on this machine, which may be a shallow or partial clone.
+
+use std::path::Path;
+
+use treekeeper_model::Revision;
+
+use super::history::LOG_ONE;
+use super::text::escape;
+use super::worktree::{WorktreeError, git, is_partial_clone, run};
+
+/// Returns the commit that a name stands for, such as `origin/main` or `HEAD~1`.
+pub fn resolve(top: &Path, name: &str) -> Option<Revision> {
+    let name = format!("{name}^{{commit}}");
+    let id = run(git(top).args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]));
+    Revision::parse(&id.ok()?)
+}
+
+/// Returns the best common ancestor of two commits, if the repository has one.
+pub fn merge_base(top: &Path, one: &Revision, other: &Revision) -> Option<Revision> {
+    Revision::parse(&run(git(top).args(["merge-base", one.as_str(), other.as_str()])).ok()?)
+}
+
+/// Returns the subject of a commit; safe to print.
+pub fn subject(top: &Path, commit: &Revision) -> Option<String> {
+    let subject = run(git(top)
+        .args(LOG_ONE)
+        .args(["--format=%s", commit.as_str(), "--"]));
+    subject.ok().map(|subject| escape(&subject))
+}
+
+/// Makes a partial clone fetch the files in which a commit differs from its checkout.
+///
+/// # Errors
+/// A failure of git.
+pub fn fetch_files(top: &Path, commit: &Revision) -> Result<(), WorktreeError> {
+    if is_partial_clone(top) {
+        run(git(top).args([
+            "diff",
+            "--shortstat",
+            "--no-ext-diff",
+            "HEAD",
+            commit.as_str(),
+            "--",
+        ]))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,159 @@
+//! The plan of a pull request against its merge base, from git alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use treekeeper_core::admission::{SyncRequest, sync_request};
+use treekeeper_core::outcome::reasons::needs_another_commit;
+use treekeeper_core::report::base::{BaseReport, ReviewedCommits};
+use treekeeper_core::report::ending::Ending;
+use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
+use treekeeper_model::cluster::ClusterState;
+use treekeeper_model::code::Code;
+use treekeeper_model::{DesiredTree, Intent, Revision, printable};
+use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
+use treekeeper_sync::snapshot::Snapshot;
+
+use super::ClusterService;
+use super::answer::Answer;
+use super::query::SyncPreview;
+use crate::actor::actor;
+use crate::deploy::sync;
+use crate::engine::RepositorySource;
+use crate::engine::run_against;
+use crate::files::private_file::random_key;
+use crate::inspect::places::SourceLines;
+use crate::problem::Problem;
+use crate::settings::Settings;
+use crate::zk::SessionOptions;
+
+/// The files of a base.
+enum BaseFiles {
+    Valid(Box<ValidFiles>),
+    Absent,
+    /// The first error.
+    Invalid(String),
+}
+
+impl ClusterService {
+    /// Plans the head of a pull request as if its merge base were deployed. `settings` must point at their copies.
+    ///
+    /// # Errors
+    /// Fails if the settings cannot be used, or git cannot read the commits.
+    pub fn plan_against_base(
+        settings: &Settings,
+        commits: &ReviewedCommits,
+        preview: &SyncPreview,
+        print_event: &mut dyn FnMut(&Event),
+    ) -> Result<Answer, Problem> {
+        let repository = settings.repository()?;
+        let mut source = repository.source(None);
+        // The copy of the base is the root commit.
+        let (head, base) = source.fetch(&KnownCommits::default())?;
+        let files = read(&mut source, &base, settings)?;
+        let snapshot = match &files {
+            BaseFiles::Valid(files) => {
+                let state = ClusterState {
+                    repository: Some(base.clone()),
+                    meaning: Some(settings.meaning()),
+                    ..ClusterState::initial(settings.lock(), "", "")
+                };
+                Snapshot::of_commit(&base, files, state)
+            }
+            BaseFiles::Absent | BaseFiles::Invalid(_) => Snapshot::empty(),
+        };
+
+        let syncer = settings.syncer(SessionOptions::default(), None, actor())?;
+        let request = SyncRequest {
+            mode: Mode::Plan,
+            ..sync_request(Intent::Deploy, Some(head.to_string()), &preview.overrides)?
+        };
+        let job = sync::plan_against(&syncer, &repository, &snapshot, &request);
+        let mut receipt = run_against(job, &snapshot, print_event);
+
+        let (old, fault) = match files {
+            BaseFiles::Valid(files) => (Some(files.desired), None),
+            BaseFiles::Absent => (None, None),
+            BaseFiles::Invalid(fault) => (None, Some(fault)),
+        };
+        match (&fault, &receipt.plan) {
+            (Some(fault), Some(_)) => receipt = without_plan(receipt, fault),
+            (None, Some(plan)) if !plan.secret.is_empty() => {
+                if let BaseFiles::Valid(new) = read(&mut source, &head, settings)? {
+                    receipt
+                        .warnings
+                        .extend(encrypted_changes(old.as_deref(), &new.desired));
+                }
+            }
+            _ => {}
+        }
+        commits.rename(&mut receipt);
+        receipt.requested.overrides = preview.overrides.clone();
+
+        let mut plan = MaskedPlan::new(receipt, PlanKind::Pending, random_key());
+        plan.base = Some(BaseReport {
+            fault,
+            ..commits.base.clone()
+        });
+        if let Some(directory) = &commits.directory {
+            plan.name_directory(directory.clone());
+        }
+        Ok(Answer::Plan(plan, SourceLines::new()))
+    }
+}
+
+/// Reads the files of a commit as those of a deployed one.
+fn read(source: &mut RepositorySource, commit: &Revision, settings: &Settings) -> Result<BaseFiles, Problem> {
+    let rules = Arc::new(settings.rules().without_write_limits());
+    let outcome = match source.read_desired(commit, &rules, &Arc::default()) {
+        Ok(Ok(files)) if files.names.is_empty() => return Ok(BaseFiles::Absent),
+        Ok(Ok(files)) => return Ok(BaseFiles::Valid(Box::new(files))),
+        Ok(Err(diagnostics)) => Outcome::Invalid(diagnostics),
+        Err(failure) if failure.code == Some(Code::NO_DIRECTORY) => return Ok(BaseFiles::Absent),
+        Err(failure) if needs_another_commit(&Outcome::Failed(failure.clone())) => Outcome::Failed(failure),
+        Err(failure) => return Err(failure.into()),
+    };
+    let receipt = Receipt {
+        outcome,
+        secrets: settings.secret_names().clone(),
+        ..Receipt::default()
+    };
+    Ok(BaseFiles::Invalid(
+        Ending::of(&receipt)
+            .reasons
+            .into_iter()
+            .next()
+            .unwrap_or_default(),
+    ))
+}
+
+/// Reduces the plan against an empty cluster to its result that the files are valid.
+fn without_plan(planned: Receipt, fault: &str) -> Receipt {
+    let warning =
+        format!("the files are valid, but cannot be compared with those of the base, which are not: {fault}");
+    Receipt {
+        outcome: Outcome::Planned,
+        warnings: [vec![warning], planned.warnings].concat(),
+        secrets: planned.secrets,
+        ..Receipt::default()
+    }
+}
+
+/// Returns a warning for each encrypted file that was added, changed or removed.
+fn encrypted_changes(old: Option<&DesiredTree>, new: &DesiredTree) -> Vec<String> {
+    let none = BTreeMap::new();
+    let (old, new) = (old.map_or(&none, |old| &old.encrypted), &*new.encrypted);
+    let differing = old
+        .iter()
+        .chain(new)
+        .filter(|(path, _)| old.get(path) != new.get(path));
+    let files: BTreeSet<&str> = differing.map(|(_, encrypted)| encrypted.file.as_str()).collect();
+    let warning = |file| {
+        format!(
+            "encrypted, not compared: {} differs from the base [{}]",
+            printable(file),
+            Code::NOT_COMPARED
+        )
+    };
+    files.into_iter().map(warning).collect()
+}

@@ -1,0 +1,64 @@
+//! The description of the merge base that a plan was made against, in place of a cluster.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use treekeeper_model::Revision;
+use treekeeper_model::subjects::named_commit;
+use treekeeper_sync::operation::{Outcome, Receipt};
+
+/// The merge base of a pull request, as reported with a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct BaseReport {
+    pub commit: Revision,
+    /// Safe to print.
+    pub subject: Option<String>,
+    /// Why its files are invalid, so that there is no plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
+}
+
+/// The commits of a pull request.
+#[derive(Clone, Debug)]
+pub struct ReviewedCommits {
+    pub base: BaseReport,
+    pub head: Revision,
+    /// The subject of the head; safe to print.
+    pub subject: Option<String>,
+    /// The working tree that is planned instead of the head.
+    pub directory: Option<String>,
+    /// The ids of the copies of the base and of the head, which the plan reads.
+    pub copies: [String; 2],
+}
+
+impl BaseReport {
+    /// Returns the short id with the subject; safe to print.
+    pub fn name(&self) -> String {
+        named_commit(self.commit.as_str(), self.subject.as_deref())
+    }
+}
+
+impl ReviewedCommits {
+    /// Replaces the copies in a receipt by the commits that they stand for.
+    pub fn rename(&self, receipt: &mut Receipt) {
+        receipt.revision = Some(self.head.clone());
+        receipt.subject.clone_from(&self.subject);
+        receipt.branch = None;
+
+        let failure = match &mut receipt.outcome {
+            Outcome::Failed(failure) => Some(&mut failure.message),
+            _ => None,
+        };
+        for text in receipt
+            .warnings
+            .iter_mut()
+            .chain(&mut receipt.notes)
+            .chain(failure)
+        {
+            for (copy, commit) in self.copies.iter().zip([&self.base.commit, &self.head]) {
+                *text = text
+                    .replace(copy, commit.as_str())
+                    .replace(&format!("{copy:.12}"), &format!("{commit:.12}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! `plan --base`: the review of a pull request from git alone.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use insta::assert_snapshot;
+use serde_json::Value;
+
+use crate::support::fixture::Fixture;
+use crate::support::treekeeper::{Output, Treekeeper};
+
+const SHOP: &str = "/shop\n  threads = 3\n  password = 'canary-1'\n";
+
+/// A clone whose `main` has a base, and whose detached HEAD has a change.
+struct PullRequest {
+    fixture: Fixture,
+    /// The program, with a cluster and a repository that do not exist.
+    treekeeper: Treekeeper,
+}
+
+impl PullRequest {
+    fn new(base: &[(&str, &str)], head: &[(&str, &str)]) -> PullRequest {
+        let fixture = Fixture::new();
+        fixture.commit("base", base);
+        fixture.repository.git(&["checkout", "--detach"]);
+        fixture.commit("head", head);
+        let treekeeper = Treekeeper::without_repository("127.0.0.1:1")
+            .with_environment("TREEKEEPER_GIT_URL", "/missing")
+            .with_environment("TREEKEEPER_GIT_BRANCH", "other");
+        PullRequest { fixture, treekeeper }
+    }
+
+    fn plan_in(&self, directory: &Path, options: &str) -> Output {
+        let command = format!("plan {options}");
+        self.treekeeper
+            .run_in(directory, &Vec::from_iter(command.split_whitespace()))
+    }
+
+    fn plan(&self, options: &str) -> Output {
+        self.plan_in(&self.fixture.repository.path(), &format!("--base main {options}"))
+    }
+
+    /// Returns everything that a plan with this exit code prints.
+    fn printed(&self, options: &str, status: i32) -> String {
+        self.fixture.both(&self.plan(options).expect(status))
+    }
+
+    fn json(&self, options: &str) -> Value {
+        let output = self.plan(&format!("--json {options}"));
+        serde_json::from_str(&output.stdout).expect(&output.stderr)
+    }
+
+    /// Returns a clone as a CI job makes it, without a local branch.
+    fn checkout(&self, name: &str, option: &str) -> PathBuf {
+        let repository = &self.fixture.repository;
+        repository.git(&["config", "uploadpack.allowFilter", "true"]);
+        repository.git(&["branch", "--force", "change"]);
+        let job = repository.place(name);
+        let (url, directory) = (format!("file://{}", repository.url()), job.to_str().unwrap());
+        repository.git(&["clone", option, "--branch", "change", &url, directory]);
+        repository.git(&["-C", directory, "checkout", "--detach"]);
+        job
+    }
+}
+
+fn more_threads() -> PullRequest {
+    let changed = SHOP.replace('3', "5").replace("canary-1", "canary-2");
+    PullRequest::new(&[("shop.zk", SHOP)], &[("shop.zk", &changed)])
+}
+
+#[test]
+fn plan_compares_with_the_merge_base_in_every_format() {
+    let request = more_threads();
+    let git = |arguments: &[&str]| request.fixture.repository.git(arguments);
+    let head = git(&["rev-parse", "HEAD"]).trim().to_owned();
+    git(&["checkout", "main"]);
+    request
+        .fixture
+        .commit("later", &[("shop.zk", SHOP), ("later.zk", "/later\n")]);
+    git(&["checkout", &head]);
+
+    let text = request.printed("--exit-code", 2);
+    let markdown = request.printed("--format markdown", 0);
+    for output in [&text, &markdown] {
+        assert!(
+            output.contains("threads = 3 -> 5") && !output.contains("canary"),
+            "{output}"
+        );
+        assert!(
+            output.contains("<base short>") && output.contains("<head short>"),
+            "{output}"
+        );
+        assert!(
+            output.contains("the cluster was not read") && !output.contains("later"),
+            "{output}"
+        );
+        assert!(!output.contains("treekeeper sync"), "{output}");
+    }
+    let json = request.json("");
+    assert_eq!(json["commit"], head);
+    assert_eq!(json["base"]["commit"], git(&["rev-parse", "HEAD~"]).trim());
+    assert!(!json.to_string().contains("canary"));
+
+    request.plan("--revision main --exit-code").expect(0);
+    request.plan("--out plan.json").expect(64);
+    request.plan("--server http://127.0.0.1:1").expect(64);
+}
+
+#[test]
+fn worktree_layers_and_urls_can_be_reviewed() {
+    let request = PullRequest::new(
+        &[("base/shop.zk", SHOP), ("prod/shop.zk", "/shop\n  threads = 8\n")],
+        &[("base/shop.zk", SHOP), ("prod/shop.zk", "/shop\n  threads = 9\n")],
+    );
+    let repository = &request.fixture.repository;
+    assert!(
+        request
+            .printed("--path base --path prod", 0)
+            .contains("threads = 8 -> 9")
+    );
+    request.plan("--path base --exit-code").expect(0);
+
+    repository.git(&["branch", "change"]);
+    let url = format!(
+        "--url file://{} --branch change --base origin/main --path prod",
+        repository.url()
+    );
+    let remote = request.plan_in(request.treekeeper.home(), &url).expect(0);
+    assert!(remote.stdout.contains("threads = 8 -> 9"), "{}", remote.stdout);
+
+    fs::write(repository.path().join("prod/shop.zk"), "/shop\n  threads = 10\n").unwrap();
+    let edited = request
+        .plan_in(&repository.path().join("prod"), "--base main --worktree")
+        .expect(0);
+    assert!(edited.stdout.contains("threads = 8 -> 10"), "{}", edited.stdout);
+}
+
+#[test]
+fn clones_of_ci_jobs_work_or_say_how_to_fetch_the_base() {
+    let request = more_threads();
+    for (name, option, base) in [
+        ("whole", "--quiet", "origin/main"),
+        ("blobless", "--filter=blob:none", "main"),
+        ("two", "--depth=2", "HEAD~"),
+    ] {
+        let output = request
+            .plan_in(&request.checkout(name, option), &format!("--base {base}"))
+            .expect(0);
+        assert!(
+            output.stdout.contains("threads = 3 -> 5"),
+            "{name}: {}",
+            output.stdout
+        );
+    }
+
+    let shallow = request.checkout("shallow", "--depth=1");
+    let refusal = request.plan_in(&shallow, "--base origin/main").expect(1).stderr;
+    let command = refusal
+        .split('`')
+        .find_map(|span| span.strip_prefix("git "))
+        .expect(&refusal);
+    let mut arguments = vec!["-C", shallow.to_str().unwrap()];
+    arguments.extend(command.split(' ').map(|word| word.trim_matches('\'')));
+    request.fixture.repository.git(&arguments);
+    request
+        .plan_in(&shallow, "--base origin/main --exit-code")
+        .expect(2);
+}
+
+#[test]
+fn base_without_files_is_empty() {
+    for (file, options) in [("shop.zk", "--check"), ("zk/shop.zk", "--check --path zk")] {
+        let request = PullRequest::new(&[("README", "")], &[(file, SHOP)]);
+        assert!(request.printed(options, 0).contains("1 to create"));
+    }
+}
+
+#[test]
+fn fix_of_an_invalid_base_passes_without_a_plan() {
+    let invalid = [("shop.zk", "/shop\n  password = canary-1\n")];
+    let request = PullRequest::new(&invalid, &[("shop.zk", SHOP)]);
+    for format in ["text", "markdown"] {
+        let output = request.printed(&format!("--check --format {format}"), 0);
+        assert!(
+            output.contains("cannot be compared") && output.contains("shop.zk"),
+            "{output}"
+        );
+        assert!(
+            !output.contains("to create") && !output.contains("canary"),
+            "{output}"
+        );
+    }
+    assert_eq!(request.json("")["plan"], Value::Null);
+    request.plan("--exit-code").expect(2);
+
+    PullRequest::new(&[("shop.zk", SHOP)], &invalid)
+        .plan("")
+        .expect(1);
+}
+
+#[test]
+fn encrypted_files_that_differ_are_named_and_never_decrypted() {
+    let settings = "[[mount]]\nat = '/keys'\nfrom = 'keys'\nlayout = 'files'\n\
+                    [[encrypted]]\nfiles = ['keys/*']\nwith = 'age'\n";
+    let files = |changed, other| {
+        [
+            ("treekeeper.toml", settings),
+            ("keys/same", "1"),
+            ("keys/changed", changed),
+            (other, "4"),
+        ]
+    };
+    let request = PullRequest::new(&files("2", "keys/removed"), &files("3", "keys/added"));
+    let ran = request.treekeeper.home().join("ran");
+    request.treekeeper.configure(&format!(
+        "[decrypt.age]\nrun = ['touch', {ran:?}]\npaths = ['/keys/**']\n"
+    ));
+
+    assert_snapshot!(request.printed("", 0), @"");
+    assert!(!ran.exists());
+}

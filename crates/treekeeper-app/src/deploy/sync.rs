@@ -174,7 +174,8 @@ pub fn plan_against(
 ) -> Job {
     syncer.job(
         operation(syncer, repository, request, &Clearance::ungated(request))
-            .under(snapshot.redaction.clone()),
+            .under(snapshot.redaction.clone())
+            .assuming_indexes(request.check),
         Some(repository.source(request.revision.as_deref())),
     )
 }

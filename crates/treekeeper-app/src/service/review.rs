@@ -66,6 +66,7 @@ impl ClusterService {
         let syncer = settings.syncer(SessionOptions::default(), None, actor())?;
         let request = SyncRequest {
             mode: Mode::Plan,
+            check: preview.check,
             ..sync_request(Intent::Deploy, Some(head.to_string()), &preview.overrides)?
         };
         let job = sync::plan_against(&syncer, &repository, &snapshot, &request);
@@ -91,6 +92,7 @@ impl ClusterService {
         receipt.requested.overrides = preview.overrides.clone();
 
         let mut plan = MaskedPlan::new(receipt, PlanKind::Pending, random_key());
+        plan.is_checked = preview.check;
         plan.base = Some(BaseReport {
             fault,
             ..commits.base.clone()

@@ -73,6 +73,8 @@ pub struct Operation {
     /// The only plan that may be applied.
     saved: Option<Arc<SavedPlan>>,
     checks_on_server: bool,
+    /// Whether a plan against a snapshot assumes that an index holds every deployed field.
+    assumes_indexes: bool,
     /// Why the configured Solr cannot be reloaded from this chroot; safe to print.
     solr_fault: Option<String>,
 }
@@ -143,6 +145,7 @@ impl Operation {
             redaction: None,
             saved: None,
             checks_on_server: false,
+            assumes_indexes: false,
             solr_fault: None,
         }
     }
@@ -150,6 +153,12 @@ impl Operation {
     /// Plans under the redaction that the live tree will be read with; only for read-only operations.
     pub fn under(mut self, redaction: Redaction) -> Operation {
         self.redaction = Some(redaction);
+        self
+    }
+
+    /// Sets whether a schema change that an index could not take blocks a plan against a snapshot.
+    pub fn assuming_indexes(mut self, assumes: bool) -> Operation {
+        self.assumes_indexes = assumes;
         self
     }
 

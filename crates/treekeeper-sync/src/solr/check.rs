@@ -13,7 +13,7 @@ use super::handlers::HandlerTests;
 use super::large_files::LargeFile;
 use super::layout::CONFIG_FILE;
 use super::probe::{Baseline, Probe};
-use super::schema::{SchemaCheck, SchemaFinding};
+use super::schema::SchemaCheck;
 use super::xml::FileSet;
 use crate::plan::Plan;
 
@@ -67,6 +67,14 @@ pub struct CheckRules<'a> {
     pub last_loaded: Option<&'a DesiredTree>,
     /// The znodes that hold decrypted data.
     pub secret: &'a SecretPaths,
+}
+
+impl CheckRules<'_> {
+    fn allows_reindex(&self, configset: &ZnodePath) -> bool {
+        self.reindexed
+            .iter()
+            .any(|name| name == configset.name() || name == configset.as_str())
+    }
 }
 
 /// The znodes that the check of a plan needs.
@@ -187,27 +195,28 @@ impl ChangedConfigsets {
         effect
     }
 
-    /// Returns the findings of a plan against a snapshot. Its data are hashes, so the deployed commit stands in for them.
-    pub fn unchecked_findings(
+    /// Returns the comparisons of a plan against a snapshot. Its data may be hashes, so the deployed commit stands in
+    /// for them.
+    pub fn unchecked_schemas(
         &self,
         live: &LiveTree,
         deployed: Option<&DesiredTree>,
         desired: &DesiredTree,
-        secret: &SecretPaths,
-    ) -> Vec<SchemaFinding> {
-        let mut findings = Vec::new();
+        rules: &CheckRules<'_>,
+    ) -> Vec<SchemaCheck> {
+        let mut checks = Vec::new();
         for Configset { path, loses, .. } in &self.0 {
             if loses.is_none() && live.find(&path.join(CONFIG_FILE)).is_some() {
                 let before = deployed
                     .map(|tree| FileSet::of_desired(tree, path))
                     .unwrap_or_default();
-                findings.extend(
-                    SchemaCheck::new(path, &before, &FileSet::of_desired(desired, path), secret)
-                        .findings(None),
-                );
+                let mut check =
+                    SchemaCheck::new(path, &before, &FileSet::of_desired(desired, path), rules.secret);
+                check.is_allowed = rules.allows_reindex(path);
+                checks.push(check);
             }
         }
-        findings
+        checks
     }
 
     /// Returns the warnings of a plan against a snapshot, which has no collections.
@@ -441,14 +450,9 @@ fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) ->
     let returns = rules
         .last_loaded
         .is_some_and(|loaded| since(FileSet::of_desired(loaded, path)).keeps_every_index());
-    let is_allowed = rules
-        .reindexed
-        .iter()
-        .any(|name| name == path.name() || name == path.as_str());
-
     let mut check = since(FileSet::of_live(files.live, path));
 
     check.may_block = !(rules.goes_back || rules.is_repair || returns);
-    check.is_allowed = is_allowed;
+    check.is_allowed = rules.allows_reindex(path);
     check
 }

@@ -66,15 +66,19 @@ pub async fn check(
             None
         };
         let Some(reads) = reads else {
-            if let Some(deployment) = deployment {
-                let deployed = deployment.deployed_tree().map(|tree| &**tree);
-                run.receipt.schema_findings =
-                    changed.unchecked_findings(live, deployed, deployment.desired, &plan.secret);
-            }
             for warning in changed.unchecked_warnings(live) {
                 run.receipt.warn_once(warning);
             }
-            return Ok(SolrCheck::default());
+            let mut effect = PlanEffect::default();
+            if let Some(deployment) = deployment {
+                let deployed = deployment.deployed_tree().map(|tree| &**tree);
+                let rules = check_rules(reading, Some(deployment), plan);
+                effect.schemas = changed.unchecked_schemas(live, deployed, deployment.desired, &rules);
+            }
+            for schema in &mut effect.schemas {
+                schema.assumes_index = operation.assumes_indexes;
+            }
+            return Ok(SolrCheck::new(effect, None, &mut run.receipt));
         };
 
         let read = run.shell.read_collections(reads).await?;

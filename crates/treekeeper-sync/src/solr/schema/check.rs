@@ -30,6 +30,8 @@ pub struct SchemaCheck {
     pub users: ConfigsetUsers,
     /// Whether a change that breaks an index is refused.
     pub may_block: bool,
+    /// Whether such a change is refused although no index is known, as if one held every field.
+    pub assumes_index: bool,
     /// Whether an override lifts that refusal.
     pub is_allowed: bool,
     /// The handlers of the collections whose configuration or schema has changed, by the files that they name.
@@ -64,6 +66,7 @@ impl SchemaCheck {
             configset: configset.clone(),
             users: users.clone(),
             may_block: false,
+            assumes_index: false,
             is_allowed: false,
             handlers: BTreeMap::new(),
             comparisons: Vec::new(),
@@ -125,7 +128,7 @@ impl SchemaCheck {
         self.comparisons.iter().all(Comparison::keeps_every_index)
     }
 
-    /// Returns the findings, the worst first. Without `indexes`, none of them blocks.
+    /// Returns the findings, the worst first. Without `indexes`, they block only if an index is assumed.
     pub fn findings(&self, indexes: Option<&Indexes>) -> Vec<SchemaFinding> {
         let mut held: BTreeMap<SchemaChange, Holders> = BTreeMap::new();
         for comparison in &self.comparisons {
@@ -173,10 +176,9 @@ impl SchemaCheck {
                 configset: self.configset.as_str().to_owned(),
                 kind: effect.kind(),
                 is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
-                blocks: self.may_block
+                blocks: (self.assumes_index || (self.may_block && !holders.is_empty()))
                     && !is_assumed
-                    && effect.kind() == FindingKind::Index
-                    && !holders.is_empty(),
+                    && effect.kind() == FindingKind::Index,
                 collections: evidence.map_or(users, Holders::all),
                 message: printable(&message).into_owned(),
                 unused_allowances: Vec::new(),

@@ -48,7 +48,7 @@ pub struct PlanArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["against", "server"])]
     out: Option<PathBuf>,
     /// Check that the server would accept the plan, without writing or taking the lock; exit codes are the
-    /// same as for `sync`
+    /// same as for `sync`. With --base, ask no server, and exit with 3 if the commit itself would be refused
     #[arg(long, conflicts_with = "against")]
     check: bool,
     /// Plan the commit in every cluster, and group identical plans

@@ -219,3 +219,45 @@ fn encrypted_files_that_differ_are_named_and_never_decrypted() {
     assert_snapshot!(request.printed("", 0), @"");
     assert!(!ran.exists());
 }
+
+/// Returns a pull request that changes the type of a field, and adds these lines to the repository file.
+fn retyped(more: &str) -> PullRequest {
+    let mount = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
+    let config = "<config><schemaFactory class='ClassicIndexSchemaFactory'/></config>";
+    let schema = |field_type| {
+        format!(
+            "<schema version='1.6'><field name='price' type='{field_type}'/>\
+             <fieldType name='string' class='solr.StrField'/><fieldType name='pint' class='solr.IntPointField'/>\
+             </schema>"
+        )
+    };
+    let files = |settings, schema| {
+        [
+            ("treekeeper.toml", settings),
+            ("solr/shop/solrconfig.xml", config),
+            ("solr/shop/schema.xml", schema),
+        ]
+    };
+    let (settings, old, new) = (format!("{mount}{more}"), schema("pint"), schema("string"));
+    PullRequest::new(&files(mount, &old), &files(&settings, &new))
+}
+
+#[test]
+fn check_refuses_a_schema_that_an_index_could_not_take() {
+    let request = retyped("");
+    assert!(request.printed("", 0).contains("price: pint -> string"));
+    assert_snapshot!(request.fixture.words(&request.plan("--check").expect(3).stderr), @"");
+}
+
+#[test]
+fn check_ignores_what_only_the_cluster_decides() {
+    let request = more_threads();
+    request.treekeeper.configure(
+        "hosts.min = 3\nlock = 'kazoo'\nsolr.url = 'http://127.0.0.1:1/solr'\n[[before_sync]]\nrun = ['false']\n\
+         [[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nzookeeper = '127.0.0.1:1'\nstage = 'prod'\n\
+         [clusters.two]\nzookeeper = '127.0.0.1:2'\nstage = 'prod'\n",
+    );
+    for options in ["--check", "--check --cluster one"] {
+        assert_eq!(request.json(options)["reasons"], serde_json::json!([]));
+    }
+}

@@ -1,5 +1,7 @@
 //! The `[[allow]]` entries of a commit: which of them count, what they lift, and why the others do not.
 
+use std::collections::BTreeSet;
+
 use treekeeper_model::{AllowKind, Allowance, Allowed, Intent, ZnodePath};
 
 use super::configsets::SolrCheck;
@@ -146,8 +148,10 @@ impl<'a> Deployment<'a> {
             }
         }
 
+        let mut kinds = BTreeSet::new();
         for entry in self.allowances() {
             if self.takes_effect(entry, plan, &reindexed) {
+                kinds.insert(format!("\"{}\"", entry.allowed.kind()));
                 plan.allowed.push(entry.to_string());
             } else {
                 receipt.note_once([format!(
@@ -156,6 +160,12 @@ impl<'a> Deployment<'a> {
             }
         }
         receipt.note_once(plan.allowed_notes());
+        if self.is_against_base() && !kinds.is_empty() {
+            let kinds = Vec::from_iter(kinds).join(", ");
+            receipt.note_once([format!(
+                "the cluster's machine configuration must have {kinds} in `allow_from_git`"
+            )]);
+        }
     }
 
     /// Returns whether the `prune` entry of an orphan is suggested, although an orphan blocks nothing.

@@ -261,3 +261,32 @@ fn check_ignores_what_only_the_cluster_decides() {
         assert_eq!(request.json(options)["reasons"], serde_json::json!([]));
     }
 }
+
+#[test]
+fn entries_count_unless_the_configuration_excludes_their_kind() {
+    let request = retyped("[[allow]]\nreindex = 'shop'\nreason = 'prices have a currency'\n");
+    let output = request.printed("--check", 0);
+    assert!(
+        output.contains("must have \"reindex\" in `allow_from_git`"),
+        "{output}"
+    );
+    for (kinds, status) in [("['reindex']", 0), ("['delete']", 3), ("[]", 3)] {
+        request.treekeeper.configure(&format!("allow_from_git = {kinds}"));
+        request.plan("--check").expect(status);
+    }
+}
+
+#[test]
+fn entries_lift_the_delete_limits_but_no_protection() {
+    let allow = "[[allow]]\ndelete = '/shop'\ncount = 2\nreason = 'unused'\n";
+    let protect = "delete.protect = ['/shop/a']\n";
+    for (base, head, status) in [("", "", 3), ("", allow, 0), (protect, allow, 3)] {
+        let request = PullRequest::new(
+            &[("shop.zk", "/shop\n  /a\n  /b\n"), ("treekeeper.toml", base)],
+            &[("shop.zk", "/shop\n"), ("treekeeper.toml", head)],
+        );
+        request.treekeeper.configure("delete.znodes_max = 1");
+        request.plan("").expect(0);
+        request.plan("--check").expect(status);
+    }
+}

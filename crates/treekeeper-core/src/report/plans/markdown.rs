@@ -58,8 +58,8 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
             if !view.is_drift {
                 reasons("A sync would be blocked now:", receipt, reader, &mut out);
             }
-            allowances(receipt, &mut out);
             warnings(receipt, &mut out);
+            allowances(receipt, &mut out);
             deletes(&plan, &mut out);
             details(receipt, &plan, view, &mut out);
         }
@@ -69,8 +69,8 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
             out.push_str(&format!("**Refused.{}**\n", sum.unwrap_or_default()));
             about(receipt, view, reader, &mut out);
             reasons("Why:", receipt, reader, &mut out);
-            allowances(receipt, &mut out);
             warnings(receipt, &mut out);
+            allowances(receipt, &mut out);
             if let Some(plan) = plan {
                 deletes(plan, &mut out);
                 details(receipt, plan, view, &mut out);

@@ -290,3 +290,15 @@ fn entries_lift_the_delete_limits_but_no_protection() {
         request.plan("--check").expect(status);
     }
 }
+
+#[test]
+fn markdown_has_a_finding_before_its_entry() {
+    for options in ["--format markdown", "--format markdown --check"] {
+        let comment = retyped("").plan(options).stdout;
+        let place = |text| comment.find(text).expect(&comment);
+        assert!(
+            place("price: pint -> string") < place("reindex = \"shop\""),
+            "{comment}"
+        );
+    }
+}

@@ -8,5 +8,6 @@ mod host_steps;
 mod one_answer;
 mod plan_laws;
 mod remembering;
+mod review_laws;
 mod revising;
 mod rollback_laws;

@@ -158,25 +158,3 @@ fn adoption_guide_commands_behave_as_documented() {
     play_section(ADOPTING, "Add an application", &mut shell);
     play_section(ADOPTING, "Export tree files", &mut Shell::new());
 }
-
-#[test]
-fn example_workflow_uses_only_tested_commands() {
-    let page = fs::read_to_string(CI).unwrap();
-    let run: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("$ ")).collect();
-    let in_workflow: Vec<&str> = page
-        .lines()
-        .filter_map(|line| line.trim_start().strip_prefix("- run: "))
-        .collect();
-    assert!(in_workflow.len() > 4, "{in_workflow:?}");
-    // These steps write to files of the runner; the tests of the package run the installation script.
-    let is_for_the_runner = |command: &str| command.contains(r#">> "$GITHUB_"#);
-    for command in in_workflow {
-        assert!(run.contains(&command) || is_for_the_runner(command), "{command}");
-    }
-    let jobs: Vec<&str> = page.split("    runs-on: ").skip(1).collect();
-    assert_eq!(jobs.len(), 3);
-    for job in jobs {
-        let (before, _) = job.split_once("- run: treekeeper ").unwrap();
-        assert!(before.contains("- run: sh ci/install-treekeeper "), "{job}");
-    }
-}

@@ -8,7 +8,9 @@ use super::cloud::OwnFiles;
 use super::config::{CLASSIC_SCHEMA, SolrConfig};
 use super::configsets::{Configset, EssentialFile, SCHEMA_FILES};
 use super::documents::Documents;
+use super::hidden_edits;
 use super::layout::{CONFIG_FILE, MISPLACED};
+use super::overlay::OVERLAY_FILE;
 use super::xml::FileSet;
 use crate::plan::Change;
 
@@ -94,9 +96,31 @@ impl<'a> Files<'a> {
             .unread_schema_warnings()
             .into_iter()
             .chain(self.lost_include_warnings())
+            .chain(self.overlay_warnings())
             .chain(self.conversion_warning())
             .chain(self.misplaced_warning());
         all.map(|warning| printable(&warning).into_owned()).collect()
+    }
+
+    /// Warns of edits to the configuration that Solr's overlay hides.
+    fn overlay_warnings(&self) -> BTreeSet<String> {
+        if !self.planned.has(OVERLAY_FILE) {
+            return BTreeSet::new();
+        }
+        let before = self.version(FileSet::of_live(self.live, &self.configset.path));
+        let usual = OwnFiles::default();
+        let mut warnings = BTreeSet::new();
+        for own in self.own.iter().chain(self.own.is_empty().then_some(&usual)) {
+            let [old, new] = [&before, &self.planned].map(|version| SolrConfig::of(version, own));
+            warnings.extend(hidden_edits::between(&old, &new).into_iter().map(|label| {
+                format!(
+                    "the change to {label} has no effect, because {}/{OVERLAY_FILE} replaces it: edit the overlay, \
+                     or remove its entry with Solr's Config API",
+                    self.configset.path
+                )
+            }));
+        }
+        warnings
     }
 
     fn misplaced_warning(&self) -> Option<String> {

@@ -19,6 +19,7 @@ mod documents;
 mod error;
 mod files;
 mod handlers;
+mod hidden_edits;
 mod judge;
 mod large_files;
 pub mod layout;

@@ -8,7 +8,7 @@ use treekeeper_sources::document::{Document, Format};
 
 use super::xml::{Element, FileSet};
 
-const OVERLAY_FILE: &str = "configoverlay.json";
+pub(super) const OVERLAY_FILE: &str = "configoverlay.json";
 const PARAMETERS_FILE: &str = "params.json";
 pub(super) const JSON_FILES: [&str; 2] = [OVERLAY_FILE, PARAMETERS_FILE];
 /// The name of the element that stands for a parameter set.

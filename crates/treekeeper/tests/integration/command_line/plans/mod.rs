@@ -3,6 +3,7 @@
 pub(super) mod against;
 mod base;
 pub(super) mod formats;
+mod hidden_edits;
 pub(super) mod markdown;
 pub(super) mod saved_plans;
 pub(super) mod server_checks;

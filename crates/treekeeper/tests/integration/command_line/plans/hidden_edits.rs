@@ -1,0 +1,47 @@
+//! Warnings about edits of a configset that Solr will not read.
+
+use crate::support::fixture::Fixture;
+
+const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
+const CONFIG: &str = "<config>\n\
+    <requestHandler name='/select' class='solr.SearchHandler'><int name='rows'>10</int></requestHandler>\n\
+    <requestHandler name='/query' class='solr.SearchHandler'><int name='rows'>11</int></requestHandler>\n\
+    <updateHandler><autoCommit><maxTime>12</maxTime><maxDocs>13</maxDocs></autoCommit></updateHandler>\n\
+    <query><filterCache size='14' autowarmCount='${warm:15}'/></query>\n\
+    </config>\n";
+const OVERLAY: &str = r#"{
+    "requestHandler": {"/select": {"name": "/select", "class": "solr.SearchHandler", "rows": 50}},
+    "props": {"updateHandler": {"autoCommit": {"maxTime": 1}}, "query": {"filterCache": {"size": 1}}},
+    "userProps": {"warm": 1}
+}"#;
+
+#[test]
+fn plan_warns_of_an_edit_that_the_overlay_replaces() {
+    let files = |config| [("treekeeper.toml", MOUNT), ("solr/shop/solrconfig.xml", config)];
+    let fixture = Fixture::synced(&files(CONFIG));
+    fixture
+        .session()
+        .create("/configs/shop/configoverlay.json", OVERLAY.as_bytes());
+
+    let edits = [
+        ("10", Some("handler \"/select\"")),
+        ("11", None),
+        ("12", Some("property updateHandler.autoCommit.maxTime")),
+        ("13", None),
+        ("14", Some("property query.filterCache.size")),
+        ("15", Some("the default of property warm")),
+    ];
+    let configs = edits.map(|(value, _)| CONFIG.replace(value, "20"));
+    for (config, (_, expected)) in configs.iter().zip(edits) {
+        fixture.push_files(&files(config));
+        let warnings = fixture.run("plan").expect(0).stderr;
+        let hidden = warnings.lines().filter_map(|line| {
+            Some(
+                line.strip_prefix("warning: the change to ")?
+                    .split_once(" has no effect")?
+                    .0,
+            )
+        });
+        assert_eq!(Vec::from_iter(hidden), Vec::from_iter(expected), "{warnings}");
+    }
+}

@@ -75,6 +75,15 @@ impl<'a> SolrConfig<'a> {
         }
     }
 
+    /// Returns whether Solr converts `schema.xml` to a managed schema when it first loads the configset.
+    pub fn converts_schema(&self) -> bool {
+        let is_managed = match self.enabled("schemaFactory").next() {
+            Some(factory) => factory.class() == "ManagedIndexSchemaFactory",
+            None => self.xml.root.is_some() && self.xml.gaps.is_empty(),
+        };
+        is_managed && self.selected_schema().is_none() && self.documents.has(CLASSIC_SCHEMA)
+    }
+
     /// Returns the other schemas, which a core can name without ZooKeeper showing it.
     pub fn other_schemas(&self) -> impl Iterator<Item = &str> {
         let main = self.schema_file();

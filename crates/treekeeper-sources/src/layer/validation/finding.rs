@@ -138,7 +138,13 @@ impl Finding {
     ) -> Finding {
         let document = Document::new(
             data,
-            if [Code::CONTRADICTORY_CONFIGSET, Code::MISPLACED_CONFIG].contains(&code) {
+            if [
+                Code::CONTRADICTORY_CONFIGSET,
+                Code::MISPLACED_CONFIG,
+                Code::CONVERTED_SCHEMA,
+            ]
+            .contains(&code)
+            {
                 Format::Xml
             } else {
                 Format::Json

@@ -1,6 +1,6 @@
 //! The faults of update chains. No query shows them, and no document is ever sent to try them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::definition::Schema;
 use super::finding::{Contradiction, Effect};
@@ -12,15 +12,6 @@ const ADDS_FIELDS: &str = "AddSchemaFieldsUpdateProcessorFactory";
 
 /// Returns the chains that store nothing, or that make Solr refuse documents.
 pub(super) fn contradictions<'a>(config: &SolrConfig<'a>, schema: &Schema) -> Vec<Contradiction<'a>> {
-    let shared: BTreeMap<&str, &Element> = config
-        .enabled("updateProcessor")
-        .map(|it| (it.key(), it))
-        .collect();
-    let chosen = config
-        .parameters()
-        .into_iter()
-        .filter(|it| it.name == "update.chain");
-    let chosen: BTreeSet<&str> = chosen.map(|it| it.value.text.as_str()).collect();
     let is_immutable = config.enabled("schemaFactory").any(|factory| {
         factory.class() == "ClassicIndexSchemaFactory"
             || factory.setting("mutable").is_some_and(|it| it.text == "false")
@@ -28,15 +19,7 @@ pub(super) fn contradictions<'a>(config: &SolrConfig<'a>, schema: &Schema) -> Ve
 
     let mut found = Vec::new();
     for chain in config.enabled(CHAIN) {
-        let named = ["processor", "post-processor"]
-            .into_iter()
-            .filter_map(|list| chain.attribute(list))
-            .flat_map(|list| list.split(','));
-        let named = named.filter_map(|name| shared.get(name.trim()).copied());
-        let processors: Vec<&Element> = named
-            .chain(&chain.children)
-            .filter(|it| it.is_enabled())
-            .collect();
+        let processors = processors(config, chain);
         let has = |class| processors.iter().any(|processor| processor.class() == class);
         let label = chain.label();
 
@@ -48,7 +31,7 @@ pub(super) fn contradictions<'a>(config: &SolrConfig<'a>, schema: &Schema) -> Ve
                 "without RunUpdateProcessorFactory",
             ));
         }
-        let is_used = chain.attribute("default") == Some("true") || chosen.contains(chain.key());
+        let is_used = is_used(config, chain);
         if has(ADDS_FIELDS) && is_used && is_immutable {
             found.push(Contradiction::new(
                 chain,
@@ -80,6 +63,40 @@ pub(super) fn contradictions<'a>(config: &SolrConfig<'a>, schema: &Schema) -> Ve
         }
     }
     found
+}
+
+/// Returns whether updates add unknown fields to the schema, which must then be mutable.
+pub(super) fn is_schemaless(config: &SolrConfig<'_>) -> bool {
+    let mut used = config.enabled(CHAIN).filter(|chain| is_used(config, chain));
+    used.any(|chain| {
+        processors(config, chain)
+            .iter()
+            .any(|it| it.class() == ADDS_FIELDS)
+    })
+}
+
+/// Returns whether a chain is the default, or the configuration chooses it for a handler.
+fn is_used(config: &SolrConfig<'_>, chain: &Element) -> bool {
+    let mut parameters = config.parameters().into_iter();
+    chain.attribute("default") == Some("true")
+        || parameters.any(|it| it.name == "update.chain" && it.value.text == chain.key())
+}
+
+/// Returns the enabled processors of a chain, including the shared ones that it names.
+fn processors<'a>(config: &SolrConfig<'a>, chain: &'a Element) -> Vec<&'a Element> {
+    let shared: BTreeMap<&str, &Element> = config
+        .enabled("updateProcessor")
+        .map(|it| (it.key(), it))
+        .collect();
+    let named = ["processor", "post-processor"]
+        .into_iter()
+        .filter_map(|list| chain.attribute(list))
+        .flat_map(|list| list.split(','));
+    let named = named.filter_map(|name| shared.get(name.trim()).copied());
+    named
+        .chain(&chain.children)
+        .filter(|it| it.is_enabled())
+        .collect()
 }
 
 /// Returns the setting that names the field which a processor adds to documents.

@@ -12,6 +12,7 @@ use super::contradictions::{missing_files, of_config, of_schema};
 use super::definition::Schema;
 use super::finding::{Contradiction, FINDINGS_SHOWN_MAX};
 use super::resources::Resources;
+use super::updates::is_schemaless;
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
 use crate::solr::documents::Documents;
@@ -41,6 +42,9 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
         }
 
         let documents = Documents::of(FileSet::of_desired(desired, &configset), []);
+        if configset.parent().is_some_and(|it| it.name() == "configs") {
+            found.extend(conversion(&path, &documents, secrets));
+        }
         let all = of_configset(desired, &configset, &documents);
         for (count, Contradiction { element, fault }) in (1..=FINDINGS_SHOWN_MAX).zip(&all) {
             let mut problem = format!("contradicts its configset: {} is {}", fault.subject, fault.cause);
@@ -68,6 +72,39 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
         }
     }
     found
+}
+
+/// Returns the warning that Solr will stop reading the `schema.xml` of the configuration at `path`.
+fn conversion(path: &ZnodePath, documents: &Documents, secrets: &SecretNames) -> Option<Finding> {
+    let config = SolrConfig::of(documents, &OwnFiles::default());
+    if !config.converts_schema() {
+        return None;
+    }
+    let factory = config.enabled("schemaFactory").next();
+    let mut problem = format!(
+        "lets Solr convert schema.xml to a managed schema, after which edits of schema.xml have no effect: {} \
+         <schemaFactory class=\"ClassicIndexSchemaFactory\"/>",
+        if factory.is_some() {
+            "replace the schemaFactory with"
+        } else {
+            "add"
+        }
+    );
+    if is_schemaless(&config) {
+        problem += ", and turn schemaless mode off";
+    }
+    let place = factory
+        .filter(|it| &*it.file == CONFIG_FILE)
+        .or(config.xml.root.as_ref())?;
+    let data = &documents.files.0[CONFIG_FILE];
+    Some(Finding::of_content(
+        Code::CONVERTED_SCHEMA,
+        path,
+        data,
+        place.at,
+        &problem,
+        secrets,
+    ))
 }
 
 fn of_configset<'a>(

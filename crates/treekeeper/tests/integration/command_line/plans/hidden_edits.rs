@@ -45,3 +45,42 @@ fn plan_warns_of_an_edit_that_the_overlay_replaces() {
         assert_eq!(Vec::from_iter(hidden), Vec::from_iter(expected), "{warnings}");
     }
 }
+
+/// Returns what `validate` says about a configset with this configuration, and a schema in this file.
+fn validated(config: &str, schema: &str) -> String {
+    let fixture = Fixture::new();
+    fixture.push_files(&[
+        ("treekeeper.toml", MOUNT),
+        ("solr/shop/solrconfig.xml", &format!("<config>{config}</config>")),
+        (&format!("solr/shop/{schema}"), "<schema/>"),
+    ]);
+    fixture.said(&["validate", &fixture.repository.url()])
+}
+
+#[test]
+fn validate_warns_of_a_schema_that_solr_will_convert() {
+    let classic = "<schemaFactory class=\"ClassicIndexSchemaFactory\"/>";
+    let chain = |is_default: bool| {
+        format!(
+            "<updateRequestProcessorChain default='${{update.autoCreateFields:{is_default}}}'>\
+             <processor class='solr.AddSchemaFieldsUpdateProcessorFactory'/>\
+             <processor class='solr.RunUpdateProcessorFactory'/></updateRequestProcessorChain>"
+        )
+    };
+    for (config, is_schemaless) in [
+        (String::new(), false),
+        (
+            "<schemaFactory class='ManagedIndexSchemaFactory'/>".to_owned(),
+            false,
+        ),
+        (chain(false), false),
+        (chain(true), true),
+    ] {
+        let said = validated(&config, "schema.xml");
+        assert!(said.contains("TK0589") && said.contains(classic), "{said}");
+        assert_eq!(said.contains("schemaless"), is_schemaless, "{said}");
+    }
+    for (config, schema) in [(classic, "schema.xml"), ("", "managed-schema.xml")] {
+        assert!(!validated(config, schema).contains("TK0589"));
+    }
+}

@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
+use treekeeper_model::NodeId;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
@@ -118,12 +119,19 @@ impl<'a> Inspector<'a> {
     }
 }
 
-fn entity_files(DesiredTree { tree, .. }: &DesiredTree) -> BTreeSet<String> {
-    let mut paths = BTreeSet::new();
-    for id in tree.walk() {
-        let text = Document::new(&tree.content(id).data, Format::Xml).text;
-        let uris = entities::declared(&text).into_values();
-        paths.extend(uris.filter_map(|uri| entities::resolve(tree.path(id).as_str(), uri)));
-    }
-    paths
+/// Returns the paths that XML documents read as entities.
+pub(super) fn entity_files(desired: &DesiredTree) -> BTreeSet<String> {
+    desired
+        .tree
+        .walk()
+        .flat_map(|id| entities_of(desired, id))
+        .collect()
+}
+
+/// Returns the paths that one document reads as entities.
+pub(super) fn entities_of(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Vec<String> {
+    let text = Document::new(&tree.content(id).data, Format::Xml).text;
+    let uris = entities::declared(&text).into_values();
+    uris.filter_map(|uri| entities::resolve(tree.path(id).as_str(), uri))
+        .collect()
 }

@@ -12,6 +12,7 @@ mod sources;
 mod tests;
 mod wildcards;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -32,6 +33,7 @@ use treekeeper_model::{
 };
 
 use self::content::Inspector;
+use crate::document::Document;
 use crate::document::Format;
 use crate::treefile::{Diagnostic, Label};
 
@@ -190,21 +192,34 @@ impl Checks {
         let changed = passed.map(|passed| {
             // Encrypted znodes are checked again, because their plaintext may have been missing.
             let decrypted = passed.encrypted.keys().filter_map(|path| desired.tree.find(path));
-            decrypted
-                .chain(desired.tree.changed_since(&passed.tree))
-                .collect::<Vec<_>>()
+            let mut changed = desired.tree.changed_since(&passed.tree);
+            changed.extend(self.former_entities(desired, passed, &changed));
+            changed.extend(decrypted);
+            changed
         });
+
+        // A file that another one reads as an entity needs no root element.
+        let entity_files = LazyCell::new(|| content::entity_files(desired));
+        let is_entity = |rule: &Rule, path: &ZnodePath, data: &[u8]| {
+            let document = || Document::new(data, Format::Xml);
+            rule.format == Format::Xml
+                && document().check_entity().is_ok()
+                && entity_files.contains(path.as_str())
+        };
 
         let mut found = Vec::new();
         for (rule, validator) in &self.rules {
             for id in rule.znodes(desired, changed.as_deref()) {
                 let path = desired.tree.path(id);
                 let data = &desired.tree.content(id).data;
-                match desired.encrypted.get(&path) {
+                let violations = match desired.encrypted.get(&path) {
                     _ if found.len() >= FINDINGS_MAX => break,
                     // No schema applies: its verdicts would let a committer search for the secret.
-                    Some(encrypted) => found.extend(finding::of_decrypted(&path, data, rule, encrypted)),
-                    None => found.extend(finding::of_rule(&path, data, rule, validator.as_deref(), secrets)),
+                    Some(encrypted) => Vec::from_iter(finding::of_decrypted(&path, data, rule, encrypted)),
+                    None => finding::of_rule(&path, data, rule, validator.as_deref(), secrets),
+                };
+                if !violations.is_empty() && !is_entity(rule, &path, data) {
+                    found.extend(violations);
                 }
             }
         }
@@ -213,6 +228,25 @@ impl Checks {
         found.dedup_by(|one, other| one.order() == other.order());
         found.truncate(FINDINGS_MAX);
         found
+    }
+
+    /// Returns the znodes that the `changed` documents have read as entities in `passed`.
+    fn former_entities(
+        &self,
+        desired: &DesiredTree,
+        passed: &DesiredTree,
+        changed: &[NodeId],
+    ) -> Vec<NodeId> {
+        if self.rules.iter().all(|(rule, _)| rule.format != Format::Xml) {
+            return Vec::new();
+        }
+        let documents = changed
+            .iter()
+            .filter_map(|id| passed.tree.find(&desired.tree.path(*id)));
+        let paths = documents.flat_map(|id| content::entities_of(passed, id));
+        paths
+            .filter_map(|path| desired.tree.find(&ZnodePath::of_server(&path)?))
+            .collect()
     }
 
     /// Returns a warning for each rule that checks nothing.

@@ -84,3 +84,24 @@ fn validate_warns_of_a_schema_that_solr_will_convert() {
         assert!(!validated(config, schema).contains("TK0589"));
     }
 }
+
+#[test]
+fn xml_rule_of_the_example_accepts_entity_files() {
+    let settings = include_str!("../../../../../../examples/solr/treekeeper.toml");
+    let declaring =
+        "<!DOCTYPE config [<!ENTITY extra SYSTEM 'solrconfig_extra.xml'>]><config>&extra;</config>";
+    for (config, extra, status) in [
+        (declaring, "<a/>\n<b/>\n", 0),
+        (declaring, "<!-- nothing -->", 0),
+        (declaring, "<a/><b>", 1),
+        ("<config/>", "<a/>\n<b/>\n", 1),
+    ] {
+        let fixture = Fixture::new();
+        fixture.push_files(&[
+            ("treekeeper.toml", settings),
+            ("configsets/shop/solrconfig.xml", config),
+            ("configsets/shop/solrconfig_extra.xml", extra),
+        ]);
+        fixture.run("plan").expect(status);
+    }
+}

@@ -14,6 +14,9 @@ use super::situation::Situation;
 use crate::status::attempt::Attempt;
 use crate::status::condition::Kind;
 
+/// Ends a step of a status that leads to a push, which the next status does not see by itself.
+const THEN_FETCH: &str = ", then run `status --fetch`";
+
 impl Situation<'_> {
     /// Returns the steps that remove the causes of a refusal, and then the override of all of them.
     pub(super) fn past_blockers(&self, attempt: &Attempt) -> Vec<Step> {
@@ -39,8 +42,13 @@ impl Situation<'_> {
                 steps.push(Step::inspect("review the deletions", Subject::Plan));
                 steps.push(Step::new(
                     Decide,
-                    "if the deletions are not intended, revert them in git",
+                    format!("if the deletions are not intended, revert them in git{THEN_FETCH}"),
                 ));
+            } else if lift == LiftBlocker::Rewritten && !self.has(Kind::Refused) {
+                steps.extend(safe_steps(&lift, attempt.command).into_iter().map(|mut step| {
+                    step.text += THEN_FETCH;
+                    step
+                }));
             } else if !has_other_steps {
                 steps.extend(safe_steps(&lift, attempt.command));
             }
@@ -63,10 +71,12 @@ impl Situation<'_> {
                 .iter()
                 .any(|blocker| blocker.lift() == LiftBlocker::FailedCommit)
         {
-            steps.push(
-                safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None)
-                    .which("lets the next sync deploy the commit"),
-            );
+            let effect = if attempt.blockers.len() == 1 {
+                "lets the next sync deploy the commit"
+            } else {
+                "clears the failure, but not the other blockers"
+            };
+            steps.push(safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None).which(effect));
         }
         steps.extend(self.overriding(attempt));
         steps

@@ -44,6 +44,10 @@ impl Situation<'_> {
         let (review, lift) = match hold {
             Condition::Stopped(_) if self.failed.is_some() => (None, self.resume_despite_failure()),
             Condition::Stopped(_) if self.is_stopped_by_broken_host() => (None, None),
+            Condition::Stopped(_) if self.next_commit().is_some() => {
+                let lift = lifting(hold).map(|step| step.which("also lets newer commits in"));
+                (self.before_lifting(), lift)
+            }
             Condition::Stopped(_) => (self.before_lifting(), lifting(hold)),
             Condition::Pinned(_) => (self.before_lifting(), Some(self.unpin())),
             Condition::SyncsPaused(_) => (self.review_after_restore(), lifting(hold)),

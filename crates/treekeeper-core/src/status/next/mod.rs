@@ -13,6 +13,7 @@ mod situation;
 use std::sync::Arc;
 
 use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_sync::action::StepAction;
 use treekeeper_sync::action::StepKind::{self, Decide};
 use treekeeper_sync::action::{Deployer, Step, Subject};
 use treekeeper_sync::remedies::Command;
@@ -132,6 +133,14 @@ impl Situation<'_> {
             (self.failed.is_some() && !self.has(Kind::HostsHolding)) || self.has(Kind::Unreachable);
         if !has_urgent_step && let Some(review) = self.review_after_restore() {
             by_kind.insert(0, (Kind::SyncsPaused, vec![review]));
+        }
+
+        // A plan fetches first.
+        let first = by_kind.iter().find_map(|(_, steps)| steps.first());
+        if first.is_some_and(|step| step.action == Some(StepAction::Show(Subject::Plan)))
+            && let Some(fetch) = by_kind.iter().position(|(kind, _)| *kind == Kind::GitDown)
+        {
+            by_kind[..=fetch].rotate_right(1);
         }
 
         for (_, steps) in &mut by_kind {

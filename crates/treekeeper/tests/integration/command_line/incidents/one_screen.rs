@@ -246,3 +246,38 @@ fn step_names_the_role_that_the_caller_lacks() {
     }
     assert!(!fixture.run("status").stdout.contains("role"));
 }
+
+#[test]
+fn failing_fetch_precedes_a_plan_that_would_need_it() {
+    let fixture = failed("report");
+    fixture.run("rollback 1").expect(0);
+    fixture.push(2);
+    assert_eq!(commands(&fixture)[0], "plan");
+
+    let configuration = fixture.treekeeper.home().join(".gitconfig");
+    std::fs::write(configuration, "[protocol \"file\"]\nallow = never\n").unwrap();
+    assert_eq!(commands(&fixture)[0], "status --fetch");
+}
+
+#[test]
+fn steps_say_what_follows_a_resume_and_a_push() {
+    let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
+    fixture.run("stop").expect(0);
+    fixture.push_files(&[("shop.zk", &SHOP.replace('1', "2"))]);
+    assert!(
+        fixture
+            .run("status --fetch")
+            .stdout
+            .contains("also lets newer commits in")
+    );
+
+    fixture.run("sync --force").expect(0);
+    fixture.repository.git(&["reset", "--hard", "HEAD~"]);
+    fixture.push_files(&[("shop.zk", &SHOP.replace('1', "3"))]);
+    assert!(
+        fixture
+            .run("status --fetch")
+            .stdout
+            .contains("and push, then run `status --fetch`")
+    );
+}

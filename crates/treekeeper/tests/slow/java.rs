@@ -8,6 +8,7 @@ use treekeeper_testkit::launcher::{ZooKeeper, free_ports};
 use treekeeper_testkit::waiting::wait;
 
 use crate::parts::{Part, program};
+use crate::support::other_client::OtherClient;
 use crate::support::pages::{Shell, play};
 
 const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -27,10 +28,16 @@ impl Example {
 
         let server = ZooKeeper::start();
         let port = free_ports(1)[0];
-        let mut shell = Shell::on(&server.address());
+        let mut address = server.address();
+        if name == "spring" {
+            // Spring has its own syntax for commas and paths.
+            OtherClient::connect(&address).create("/team", b"");
+            address = format!("{address},{address}/team");
+        }
+        let mut shell = Shell::on(&address);
         let application = Part::start(
             Command::new(&start)
-                .env("ZOOKEEPER", server.address())
+                .env("ZOOKEEPER", &address)
                 .env("PORT", port.to_string()),
             port,
             &shell.home.join("log"),
@@ -41,10 +48,7 @@ impl Example {
         )
         .unwrap();
         shell.names = vec![
-            (
-                "\"~/treekeeper",
-                format!("\"ZOOKEEPER={} {project}", server.address()),
-            ),
+            ("\"~/treekeeper", format!("\"ZOOKEEPER={address} {project}")),
             ("~/treekeeper", project.to_owned()),
             ("localhost:8080", format!("127.0.0.1:{port}")),
         ];

@@ -130,6 +130,11 @@ fn check_spring(project: &str) {
             9,
             "the field retries of the bean shop",
         ),
+        (
+            "^pool:/server.tomcat.threads.max: many\\npool:",
+            9,
+            "the property server.tomcat.threads.max is invalid",
+        ),
         ("retries: 0/retries: {}", 9, "empty map"),
         (
             "retries: 0/spring.profiles.active: prod",

@@ -98,9 +98,7 @@ pub fn list_mounts(
         return Ok(Err(errors));
     }
 
-    let expanded = layer::expand(declared, &listings, &|file| {
-        EncryptedFiles::of(encrypted, file).map_or(file, |rule| rule.plain_name(file))
-    });
+    let expanded = layer::expand(declared, &listings, encrypted);
     Ok(expanded.map(|mut mounts| {
         note_unmounted_configs(&mut mounts.mounts, &entries);
         ListedMounts { mounts, entries }

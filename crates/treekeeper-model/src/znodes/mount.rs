@@ -94,6 +94,8 @@ pub struct Mount {
     pub separator: Separator,
     /// The active Spring profiles of `leaves`; `None` refuses documents that name one.
     pub profiles: Option<Vec<String>>,
+    /// Whether a `leaves` directory also mounts the files of its subdirectories.
+    pub recursive: bool,
     /// Files that are left out.
     pub ignore: Vec<FilePattern>,
     /// Whether znodes that no file defines are deleted.
@@ -119,6 +121,7 @@ impl Mount {
             layout,
             separator: Separator::default(),
             profiles: None,
+            recursive: false,
             ignore: Vec::new(),
             trim: true,
             i_know: false,
@@ -214,6 +217,8 @@ struct Keys {
     separator: Option<Separator>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profiles: Option<Vec<String>>,
+    #[serde(default, skip_serializing_if = "is_no")]
+    recursive: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ignore: Vec<String>,
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
@@ -254,7 +259,7 @@ pub enum MountFault {
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
     #[error(
-        "`separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` \
+        "`separator`, `profiles` and `recursive` apply only to layout `leaves`; `subdirectory` and `directory_files` \
          apply only to layout `files`"
     )]
     OfOtherLayout,
@@ -287,7 +292,7 @@ impl TryFrom<Keys> for Mount {
         }
 
         let has_keys_of_other_layout = match keys.layout {
-            Layout::Files => keys.separator.is_some() || keys.profiles.is_some(),
+            Layout::Files => keys.separator.is_some() || keys.profiles.is_some() || keys.recursive,
             Layout::Leaves => keys.subdirectory.is_some() || keys.directory_files,
         };
         if has_keys_of_other_layout {
@@ -315,6 +320,7 @@ impl TryFrom<Keys> for Mount {
             layout: keys.layout,
             separator: keys.separator.unwrap_or_default(),
             profiles: keys.profiles,
+            recursive: keys.recursive,
             ignore: keys.ignore.iter().map(pattern).collect::<Result<_, _>>()?,
             trim: keys.trim,
             i_know: keys.i_know,
@@ -334,6 +340,7 @@ impl From<Mount> for Keys {
             layout: mount.layout,
             separator: (mount.separator != Separator::default()).then_some(mount.separator),
             profiles: mount.profiles,
+            recursive: mount.recursive,
             ignore: mount.ignore.into_iter().map(|pattern| pattern.text).collect(),
             trim: mount.trim,
             i_know: mount.i_know,

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, Mount, MountedDirectory, check_name};
 
+use super::is_own_name;
 use super::{DeclaredMount, Kind, MountEntry, refusal};
+use crate::layer::EncryptedFiles;
 use crate::treefile::Diagnostic;
 
 /// The extensions of the formats that the `leaves` layout reads.
@@ -25,11 +27,11 @@ pub struct ExpandedMounts {
 }
 
 /// Returns the expanded mounts, or all errors of their directories. `listings` has the entries of each mount, and
-/// `plain_path` removes the suffix of an encrypted file.
+/// `encrypted` gives the suffixes of encrypted files.
 pub fn expand(
     declared: &[DeclaredMount],
     listings: &[Vec<MountEntry<'_>>],
-    plain_path: &dyn Fn(&str) -> &str,
+    encrypted: &[EncryptedFiles],
 ) -> Result<ExpandedMounts, Vec<Diagnostic>> {
     let named: BTreeSet<&str> = declared.iter().map(|it| it.mount.from.as_str()).collect();
     let mut mounts = Vec::new();
@@ -47,12 +49,12 @@ pub fn expand(
             [entry, ..] => !entry.path.is_empty(),
         };
         if !is_directory {
-            errors.extend(refusal::ignore_of_one_file(declaration, listed));
+            errors.extend(refusal::directory_key_of_one_file(declaration, listed));
             mounts.push(declaration.clone());
             continue;
         }
 
-        let (files, skipped) = files_of(declaration, listed, plain_path, &named, &mut errors);
+        let (files, skipped) = files_of(declaration, listed, encrypted, &named, &mut errors);
         mounts.extend(files.iter().map(|(stem, name)| declaration.member(stem, name)));
         let directory = MountedDirectory {
             at: declaration.mount.at.clone(),
@@ -107,26 +109,31 @@ pub(super) fn apparent_stem(name: &str) -> Option<&str> {
 fn files_of(
     declared: &DeclaredMount,
     listed: &[MountEntry<'_>],
-    plain_path: &dyn Fn(&str) -> &str,
+    encrypted: &[EncryptedFiles],
     named: &BTreeSet<&str>,
     errors: &mut Vec<Diagnostic>,
 ) -> (BTreeMap<String, String>, BTreeSet<String>) {
     let mut files = BTreeMap::new();
     let mut skipped = BTreeSet::new();
-    for entry in listed {
+    let layers = other_layers(listed);
+    for entry in listed.iter().filter(|entry| entry.kind != Kind::Submodule) {
         let name = String::from_utf8_lossy(entry.path);
-        if name.contains('/') || name.starts_with('.') || entry.kind == Kind::Submodule {
-            continue;
-        }
-
         let file = below(&declared.mount.from, &name);
-        let plain = plain_path(&file).rsplit('/').next().unwrap_or_default();
-        let is_taken = !declared.mount.ignores(&name) && !named.contains(file.as_str());
+        let plain = EncryptedFiles::of(encrypted, &file).map_or(&*file, |rule| rule.plain_name(&file));
+        let plain = plain.rsplit('/').next().unwrap_or_default();
+
+        let is_of_others =
+            |path: &str| layers.contains(path) || named.contains(&*below(&declared.mount.from, path));
+        let mut directories = name.match_indices('/').map(|(end, _)| &name[..end]);
+        let is_taken = skip(&declared.mount, &name, plain).is_none()
+            && !is_of_others(&name)
+            && !directories.any(is_of_others);
         let Some(stem) = stem(plain).filter(|_| is_taken) else {
-            skipped.extend(apparent_stem(plain).map(str::to_owned));
+            if !name.contains('/') {
+                skipped.extend(apparent_stem(plain).map(str::to_owned));
+            }
             continue;
         };
-
         if entry.kind != Kind::File {
             errors.push(refusal::not_a_file(declared, &name, entry.kind));
         } else if std::str::from_utf8(entry.path).is_err() || check_name(stem).is_err() {
@@ -136,6 +143,39 @@ fn files_of(
         }
     }
     (files, skipped)
+}
+
+/// Why a `leaves` directory skips a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Skip {
+    Ignored,
+    Hidden,
+    Extension,
+    /// The mount is not recursive.
+    Subdirectory,
+}
+
+/// Returns why a directory's mount skips the file at a path below it. `plain` is its name without the suffix of an
+/// encrypted file. The files of other mounts and layers are skipped too.
+pub(super) fn skip(mount: &Mount, path: &str, plain: &str) -> Option<Skip> {
+    if mount.ignores(path) {
+        Some(Skip::Ignored)
+    } else if path.split('/').any(|name| name.starts_with('.')) {
+        Some(Skip::Hidden)
+    } else if stem(plain).is_none() {
+        Some(Skip::Extension)
+    } else {
+        (path.contains('/') && !mount.recursive).then_some(Skip::Subdirectory)
+    }
+}
+
+/// Returns the subdirectories that have tree files or a repository file, whether or not this cluster reads them.
+fn other_layers<'a>(listed: &[MountEntry<'a>]) -> BTreeSet<&'a str> {
+    let paths = listed
+        .iter()
+        .filter_map(|entry| std::str::from_utf8(entry.path).ok()?.rsplit_once('/'));
+    let own = paths.filter(|(_, name)| is_own_name(name));
+    own.map(|(directory, _)| directory).collect()
 }
 
 /// Returns a file name without its extension, if that names a format of the `leaves` layout.
@@ -154,6 +194,7 @@ impl DeclaredMount {
             at: self.mount.at.join(stem),
             from: below(&self.mount.from, name),
             ignore: Vec::new(),
+            recursive: false,
             is_of_directory: true,
             ..self.mount.clone()
         };

@@ -242,7 +242,9 @@ fn fault(
 
 /// Returns whether a file of the mounted directory is one that treekeeper itself reads.
 fn is_own(declared: &DeclaredMount, file: &str) -> bool {
-    declared.mount.from == declared.beside
-        && !file.contains('/')
-        && OWN_FILES.iter().any(|end| file.ends_with(end))
+    declared.mount.from == declared.beside && !file.contains('/') && is_own_name(file)
+}
+
+fn is_own_name(name: &str) -> bool {
+    OWN_FILES.iter().any(|end| name.ends_with(end))
 }

@@ -108,23 +108,36 @@ pub(super) fn no_leaves_files(declared: &DeclaredMount, skipped: &[MountEntry<'_
             declared.mount.from
         ),
         declared.label("from", "nothing to mount"),
-        "correct `from` or `ignore`; layout `leaves` skips subdirectories, hidden files, ignored files and \
-         the files of other mounts"
+        "correct `from` or `ignore`; layout `leaves` skips hidden files, ignored files, the files of other \
+         mounts, and subdirectories unless you set `recursive = true`"
             .to_owned(),
     )
 }
 
-/// Returns the diagnostic for `ignore` in a `leaves` mount of one file, where it would have no effect.
-pub(super) fn ignore_of_one_file(declared: &DeclaredMount, listed: &[MountEntry<'_>]) -> Option<Diagnostic> {
+/// Returns the diagnostic for `ignore` or `recursive` in a `leaves` mount of one file, where it would have no effect.
+pub(super) fn directory_key_of_one_file(
+    declared: &DeclaredMount,
+    listed: &[MountEntry<'_>],
+) -> Option<Diagnostic> {
     let mount = &declared.mount;
-    if mount.layout != Layout::Leaves || mount.ignore.is_empty() || listed.is_empty() {
+    if mount.layout != Layout::Leaves || listed.is_empty() {
         return None;
     }
+    let (key, help) = if mount.recursive {
+        ("recursive", "mount the file's directory, or remove the key")
+    } else if !mount.ignore.is_empty() {
+        (
+            "ignore",
+            "to let an application manage keys, list their znodes in `ignore` of [ownership]",
+        )
+    } else {
+        return None;
+    };
     Some(diagnostic(
         Code::BAD_LEAVES,
-        format!("`ignore` applies to a directory, but {} is a file", mount.from),
-        declared.label("ignore", "has no effect"),
-        "to let an application manage keys, list their znodes in `ignore` of [ownership]".to_owned(),
+        format!("`{key}` applies to a directory, but {} is a file", mount.from),
+        declared.label(key, "has no effect"),
+        help.to_owned(),
     ))
 }
 

@@ -105,13 +105,13 @@ const FILES: [(&str, &[&str]); 31] = [
 ];
 
 const DIRECTORY_SETTINGS: &str = "mount = [
-  { at = '/config', from = 'spring', layout = 'leaves', profiles = [], ignore = ['c.json'] },
+  { at = '/config', from = 'spring', layout = 'leaves', profiles = [], ignore = ['c.json'], recursive = true },
   { at = '/other', from = 'spring/named.yml', layout = 'leaves' },
 ]
 encrypted = [{ files = ['*.enc'], with = 'test', suffix = '.enc' }]";
 
 /// Like [`FILES`], for a `leaves` directory in two layers.
-const DIRECTORY_FILES: [(&str, &[&str]); 13] = [
+const DIRECTORY_FILES: [(&str, &[&str]); 15] = [
     ("base/treekeeper.toml", &[DIRECTORY_SETTINGS]),
     (
         "base/spring/a.yml",
@@ -124,7 +124,9 @@ const DIRECTORY_FILES: [(&str, &[&str]); 13] = [
     ("base/spring/named.yml", &["k: 1", "k: 2", ABSENT]),
     ("base/spring/s.yml.enc", &["k: 1", "#k: 1", "j: 2", ABSENT]),
     ("base/spring/.hidden.yml", &[ABSENT, "["]),
-    ("base/spring/sub/d.yml", &[ABSENT, "["]),
+    ("base/spring/sub/d.yml", &[ABSENT, "k: 1", "k: 2", "["]),
+    ("base/spring/sub/deep/application.yml", &["k: 1", "k: 2", ABSENT]),
+    ("prod/spring/sub/d.yml", &[ABSENT, "["]),
     (
         "prod/treekeeper.toml",
         &["mount = [{ at = '/config', from = 'spring', layout = 'leaves' }]"],

@@ -109,7 +109,8 @@ fn services(random: &mut Random) -> BTreeMap<String, (String, u64)> {
     for stem in ["a", "b", "c", "users"] {
         if random.happens(50) {
             let key = format!("key{}", random.below(2));
-            let name = format!("{stem}.{}", random.pick(&["yml", "yaml"]));
+            let directory = random.pick(&["", "team/", "team/deep/"]);
+            let name = format!("{directory}{stem}.{}", random.pick(&["yml", "yaml"]));
             files.insert(name, (key, random.below(2) as u64));
         }
     }
@@ -117,8 +118,7 @@ fn services(random: &mut Random) -> BTreeMap<String, (String, u64)> {
 }
 
 fn commit_directory(fixture: &Fixture, services: &BTreeMap<String, (String, u64)>, workers: usize) {
-    let settings =
-        "on_drift = 'never-overwrite'\n[[mount]]\nat = '/config'\nfrom = 'spring'\nlayout = 'leaves'\n";
+    let settings = "on_drift = 'never-overwrite'\n[[mount]]\nat = '/config'\nfrom = 'spring'\nlayout = 'leaves'\nrecursive = true\n";
     let mut files = vec![
         ("treekeeper.toml".to_owned(), settings.to_owned()),
         ("app.zk".to_owned(), format!("/app\n  workers = {workers}\n")),
@@ -160,7 +160,8 @@ fn directory_mount_changes_and_rollbacks_preserve_unmanaged_znodes() {
         fixture.run("sync").expect(0);
         let mut expected = BTreeSet::from(FOREIGN.map(str::to_owned));
         for (name, (key, _)) in &next {
-            let root = format!("/config/{}", name.split_once('.').unwrap().0);
+            let file = name.rsplit('/').next().unwrap();
+            let root = format!("/config/{}", file.split_once('.').unwrap().0);
             expected.extend([format!("{root}/pool/{key}"), format!("{root}/pool"), root]);
         }
         let live = znodes(&fixture)

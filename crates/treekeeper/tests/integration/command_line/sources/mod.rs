@@ -14,6 +14,7 @@ pub(super) mod layers;
 pub(super) mod leaves;
 pub(super) mod mounts;
 mod moves;
+mod services;
 mod solr_layouts;
 mod spring_and_dubbo;
 pub(super) mod text_files;

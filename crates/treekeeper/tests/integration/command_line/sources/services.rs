@@ -1,0 +1,92 @@
+//! A Config Server's repository, with a directory for each service.
+
+use crate::support::fixture::Fixture;
+
+const SETTINGS: &str = "treekeeper.toml";
+const MOUNT: &str = "[[mount]]\nat = '/config'\nfrom = 'spring'\nlayout = 'leaves'\n";
+const RECURSIVE: &str = "recursive = true\n";
+const SHOP: (&str, &str) = ("spring/shop.yml", "port: 1\n");
+const FAX: (&str, &str) = ("spring/fax.yml", "port: 2\n");
+
+/// Commits the directory mount with more settings, and these files.
+fn push(fixture: &Fixture, more: &str, files: &[(&str, &str)]) {
+    fixture.push_files(&[&[(SETTINGS, &*format!("{MOUNT}{more}"))], files].concat());
+}
+
+fn synced(more: &str, files: &[(&str, &str)]) -> Fixture {
+    let fixture = Fixture::new();
+    push(&fixture, more, files);
+    fixture.run("sync").expect(0);
+    fixture
+}
+
+/// Runs a command in the clone, and returns both of its outputs.
+fn said(fixture: &Fixture, command: &str, code: i32) -> String {
+    let arguments = Vec::from_iter(command.split(' '));
+    fixture.both(
+        &fixture
+            .treekeeper
+            .run_in(&fixture.repository.path(), &arguments)
+            .expect(code),
+    )
+}
+
+fn services(fixture: &Fixture) -> String {
+    let mut names = fixture.session().children("/config");
+    names.sort();
+    names.join(" ")
+}
+
+#[test]
+fn recursive_mount_takes_subdirectories_except_those_of_others() {
+    let more =
+        "recursive = true\nignore = ['old']\n[[mount]]\nat = '/eu'\nfrom = 'spring/eu'\nlayout = 'leaves'\n";
+    let fixture = synced(
+        more,
+        &[
+            SHOP,
+            ("spring/team/fax/fax-prod.yml", "port: 2"),
+            ("spring/.github/build.yml", "["),
+            ("spring/old/shop.yml", "["),
+            ("spring/eu/shop.yml", "port: 3"),
+            ("spring/dev/treekeeper.toml", MOUNT),
+            ("spring/dev/spring/shop.yml", "["),
+        ],
+    );
+    assert_eq!(services(&fixture), "fax-prod shop");
+    assert_eq!(fixture.session().json("/eu/shop/port"), 3);
+}
+
+#[test]
+fn services_come_move_and_go_in_a_recursive_mount() {
+    let fixture = synced(RECURSIVE, &[SHOP, ("spring/a/fax.yml", FAX.1)]);
+    push(&fixture, RECURSIVE, &[SHOP, ("spring/b/c/fax.yml", FAX.1)]);
+    let moved = said(&fixture, "sync", 0);
+    assert!(
+        moved.contains("0 created, 0 changed, 0 deleted") && !moved.contains("warning"),
+        "{moved}"
+    );
+
+    push(&fixture, RECURSIVE, &[SHOP, FAX, ("spring/b/fax.yml", FAX.1)]);
+    assert!(
+        said(&fixture, "sync", 1).contains("spring/b/fax.yml and spring/fax.yml both define /config/fax")
+    );
+
+    push(&fixture, RECURSIVE, &[SHOP]);
+    fixture.run("sync").expect(0);
+    assert_eq!(services(&fixture), "shop");
+}
+
+#[test]
+fn recursive_mount_replaces_one_mount_for_each_subdirectory() {
+    let files = [("spring/a/shop.yml", SHOP.1), ("spring/b/fax.yml", FAX.1)];
+    let each = MOUNT.replace("spring", "spring/a") + &MOUNT.replace("spring", "spring/b");
+    let fixture = Fixture::synced(&[(SETTINGS, &each), files[0], files[1]]);
+    push(&fixture, RECURSIVE, &files);
+    let output = said(&fixture, "sync", 0);
+    assert!(
+        output.contains("0 created, 0 changed, 0 deleted") && !output.contains("no longer"),
+        "{output}"
+    );
+    assert!(!said(&fixture, "status", 0).contains("orphan"));
+}

@@ -382,6 +382,8 @@ codes! {
 SPRING_KEY = "TK1363";
 /// A warning: a rule that Dubbo ignores.
 DUBBO_RULE = "TK1364";
+    /// The name of a file in a `leaves` directory selects an unexpected znode.
+    MISLEADING_NAME = "TK1365";
     /// A document that names a profile, in a mount without `profiles`.
     NO_PROFILES = "TK1370";
     /// YAML aliases that expand to too much, or without end.

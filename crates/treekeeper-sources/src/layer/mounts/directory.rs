@@ -9,6 +9,7 @@ use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, Mount, MountedDirectory, check_name};
 
 use super::is_own_name;
+use super::names;
 use super::{DeclaredMount, Kind, MountEntry, refusal};
 use crate::layer::EncryptedFiles;
 use crate::treefile::Diagnostic;
@@ -198,9 +199,11 @@ impl DeclaredMount {
             is_of_directory: true,
             ..self.mount.clone()
         };
-        DeclaredMount {
+        let mut member = DeclaredMount {
             mount,
             ..self.clone()
-        }
+        };
+        member.name_warnings = names::warnings(&member, name);
+        member
     }
 }

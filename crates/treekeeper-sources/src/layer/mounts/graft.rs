@@ -217,6 +217,11 @@ impl Grafter<'_> {
         }
 
         let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
+        warnings.extend(
+            layers
+                .iter()
+                .flat_map(|(declared, _)| declared.name_warnings.clone()),
+        );
         let mount = &layers[layers.len() - 1].0.mount;
         let spring_at =
             Some(&mount.at).filter(|at| mount.content_warnings && treekeeper_model::spring::is_in_root(at));

@@ -5,6 +5,7 @@
 mod directory;
 mod export;
 mod graft;
+mod names;
 pub(super) mod refusal;
 pub(super) mod strays;
 #[cfg(test)]
@@ -44,6 +45,8 @@ pub struct DeclaredMount {
     pub(super) decrypted: Option<Leaves>,
     /// The `solrconfig.xml` files below `from` that `subdirectory` leaves out and that no other mount takes.
     pub unmounted_configs: Vec<String>,
+    /// The warnings about the name of a directory's file.
+    name_warnings: Vec<Diagnostic>,
 }
 
 impl DeclaredMount {
@@ -60,6 +63,7 @@ impl DeclaredMount {
             span,
             decrypted: None,
             unmounted_configs: Vec::new(),
+            name_warnings: Vec::new(),
         }
     }
 
@@ -80,6 +84,7 @@ impl DeclaredMount {
             span: 0..text.len(),
             decrypted: None,
             unmounted_configs: Vec::new(),
+            name_warnings: Vec::new(),
             beside: ".".to_owned(),
             source: Arc::new(SourceFile {
                 name: "[[mount]] in the machine configuration".to_owned(),

@@ -6,6 +6,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath};
 
+use super::names::name_for_service;
 use super::{DeclaredMount, Kind, MountEntry};
 use crate::layer::refusal::Limit;
 use crate::treefile::{Diagnostic, GitFilterOutput, Label};
@@ -152,7 +153,12 @@ pub(super) fn same_stem(declared: &DeclaredMount, stem: &str, first: &str, secon
             path(declared, second)
         ),
         declared.label("from", "mounted here"),
-        "merge the two files, rename one, or add one to `ignore`".to_owned(),
+        match [second, first].into_iter().find_map(name_for_service) {
+            Some(name) => {
+                format!("every service reads that znode: name a service's file after it, such as {name}")
+            }
+            None => "merge the two files, rename one, or add one to `ignore`".to_owned(),
+        },
     )
 }
 

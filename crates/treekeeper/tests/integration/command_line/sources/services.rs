@@ -90,3 +90,25 @@ fn recursive_mount_replaces_one_mount_for_each_subdirectory() {
     );
     assert!(!said(&fixture, "status", 0).contains("orphan"));
 }
+
+#[test]
+fn shared_name_in_a_subdirectory_is_reported_with_the_name_to_give_it() {
+    let fixture = Fixture::new();
+    let shared = [
+        ("spring/application.yml", "a: 1"),
+        ("spring/shop/application-prod.yml", "a: 2"),
+    ];
+    push(&fixture, RECURSIVE, &shared);
+    for command in ["validate .", "plan"] {
+        let output = said(&fixture, command, 0);
+        assert_eq!(output.matches("every service reads").count(), 1, "{output}");
+        assert!(output.contains("such as shop-prod.yml"), "{output}");
+    }
+
+    push(
+        &fixture,
+        RECURSIVE,
+        &[shared[0], ("spring/shop/application.yml", "a: 2")],
+    );
+    assert!(said(&fixture, "validate .", 1).contains("such as shop.yml"));
+}

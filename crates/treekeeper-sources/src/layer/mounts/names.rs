@@ -1,0 +1,42 @@
+//! The warnings about files of a `leaves` directory whose names select another znode than their authors expect.
+
+use treekeeper_model::code::Code;
+use treekeeper_model::printable;
+
+use super::DeclaredMount;
+use crate::treefile::Diagnostic;
+
+/// Returns the name after its directory for a file in a subdirectory that Spring reads for every service.
+pub(super) fn name_for_service(path: &str) -> Option<String> {
+    let (directory, name) = path.rsplit_once('/')?;
+    let rest = name.strip_prefix("application")?;
+    let service = directory.rsplit('/').next()?;
+    rest.starts_with(['.', '-', ','])
+        .then(|| printable(&format!("{service}{rest}")).into_owned())
+}
+
+/// Returns the warnings about the mount of the file at `path` in its directory.
+pub(super) fn warnings(member: &DeclaredMount, path: &str) -> Vec<Diagnostic> {
+    let mount = &member.mount;
+    let warning = |problem: &str, help: String| Diagnostic {
+        code: Code::MISLEADING_NAME,
+        message: printable(&format!(
+            "{} becomes {}, {problem}",
+            mount.from,
+            mount.at.as_str()
+        ))
+        .into_owned(),
+        primary: member.label("from", "mounted here"),
+        secondary: None,
+        help: Some(help),
+    };
+
+    let mut warnings = Vec::new();
+    if mount.content_warnings
+        && let Some(name) = name_for_service(path)
+    {
+        let help = format!("if it is for one service, name it after that service, such as {name}");
+        warnings.push(warning("which every service reads", help));
+    }
+    warnings
+}

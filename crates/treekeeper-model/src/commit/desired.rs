@@ -82,8 +82,10 @@ pub struct MountedDirectory {
     pub trims: bool,
     /// The stems of the mounted files.
     pub stems: BTreeSet<String>,
-    /// The stems of the files that exist, but are not mounted.
+    /// The stems of the files directly in it that are not mounted.
     pub skipped: BTreeSet<String>,
+    /// The paths of such files in subdirectories, by their stems.
+    pub skipped_below: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl DesiredTree {
@@ -184,16 +186,34 @@ impl DesiredTree {
         let mut holders = earlier
             .directories_above(root)
             .filter(|it| it.stems.contains(root.name()));
-        self.lacks_file(root)
+        // A namesake that a subdirectory had before is another file.
+        let namesakes = earlier.skipped_below(root);
+        !self.has_stem(root)
+            && self.skipped_below(root).is_subset(&namesakes)
             && earlier.is_file_of_directory(root)
             && holders.all(|old| old.trims && is_kept(old))
     }
 
     /// Returns whether a znode is a child of a `leaves` directory that has no file for it, not even a skipped one.
     pub fn lacks_file(&self, root: &ZnodePath) -> bool {
+        self.directories_above(root).next().is_some()
+            && !self.has_stem(root)
+            && self.skipped_below(root).is_empty()
+    }
+
+    /// Returns whether a directory mounts a file at a znode, or skips one that lies directly in it.
+    fn has_stem(&self, root: &ZnodePath) -> bool {
         let stem = root.name();
-        let mut layers = self.directories_above(root).peekable();
-        layers.peek().is_some() && layers.all(|it| !it.stems.contains(stem) && !it.skipped.contains(stem))
+        self.directories_above(root)
+            .any(|it| it.stems.contains(stem) || it.skipped.contains(stem))
+    }
+
+    /// Returns the skipped files in subdirectories that have the name of a znode.
+    fn skipped_below(&self, root: &ZnodePath) -> BTreeSet<&String> {
+        let paths = self
+            .directories_above(root)
+            .filter_map(|it| it.skipped_below.get(root.name()));
+        paths.flatten().collect()
     }
 
     /// Returns the directories that are mounted at the parent of a znode.

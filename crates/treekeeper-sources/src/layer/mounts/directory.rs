@@ -55,7 +55,11 @@ pub fn expand(
             continue;
         }
 
-        let (files, skipped) = files_of(declaration, listed, encrypted, &named, &mut errors);
+        let DirectoryFiles {
+            files,
+            skipped,
+            skipped_below,
+        } = files_of(declaration, listed, encrypted, &named, &mut errors);
         mounts.extend(files.iter().map(|(stem, name)| declaration.member(stem, name)));
         let directory = MountedDirectory {
             at: declaration.mount.at.clone(),
@@ -63,6 +67,7 @@ pub fn expand(
             trims: declaration.mount.trim,
             stems: files.into_keys().collect(),
             skipped,
+            skipped_below,
         };
         directories.push((declaration, listed, directory));
     }
@@ -96,7 +101,7 @@ pub fn expand(
 }
 
 /// Returns the stem of a file name that has the extension of a known format, even before further extensions.
-pub(super) fn apparent_stem(name: &str) -> Option<&str> {
+fn apparent_stem(name: &str) -> Option<&str> {
     let mut rest = name;
     loop {
         if let Some(stem) = stem(rest) {
@@ -106,16 +111,24 @@ pub(super) fn apparent_stem(name: &str) -> Option<&str> {
     }
 }
 
-/// Returns the names of a directory's files by stem, and the stems of the files that it skips.
+/// The files of a directory; see [`MountedDirectory`] for the skipped ones.
+#[derive(Default)]
+struct DirectoryFiles {
+    /// The paths of the mounted files, by stem.
+    files: BTreeMap<String, String>,
+    skipped: BTreeSet<String>,
+    skipped_below: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// Sorts the files of a directory into the mounted and the skipped ones.
 fn files_of(
     declared: &DeclaredMount,
     listed: &[MountEntry<'_>],
     encrypted: &[EncryptedFiles],
     named: &BTreeSet<&str>,
     errors: &mut Vec<Diagnostic>,
-) -> (BTreeMap<String, String>, BTreeSet<String>) {
-    let mut files = BTreeMap::new();
-    let mut skipped = BTreeSet::new();
+) -> DirectoryFiles {
+    let mut found = DirectoryFiles::default();
     let layers = other_layers(listed);
     for entry in listed.iter().filter(|entry| entry.kind != Kind::Submodule) {
         let name = String::from_utf8_lossy(entry.path);
@@ -130,8 +143,11 @@ fn files_of(
             && !is_of_others(&name)
             && !directories.any(is_of_others);
         let Some(stem) = stem(plain).filter(|_| is_taken) else {
-            if !name.contains('/') {
-                skipped.extend(apparent_stem(plain).map(str::to_owned));
+            match apparent_stem(plain).map(str::to_owned) {
+                Some(stem) if name.contains('/') => {
+                    found.skipped_below.entry(stem).or_default().insert(file);
+                }
+                stem => found.skipped.extend(stem),
             }
             continue;
         };
@@ -139,11 +155,11 @@ fn files_of(
             errors.push(refusal::not_a_file(declared, &name, entry.kind));
         } else if std::str::from_utf8(entry.path).is_err() || check_name(stem).is_err() {
             errors.push(refusal::bad_name(declared, &name));
-        } else if let Some(first) = files.insert(stem.to_owned(), name.to_string()) {
+        } else if let Some(first) = found.files.insert(stem.to_owned(), name.to_string()) {
             errors.push(refusal::same_stem(declared, stem, &first, &name));
         }
     }
-    (files, skipped)
+    found
 }
 
 /// Why a `leaves` directory skips a file.

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use treekeeper_model::{Layout, Mount, NAMED_DETAILED_MAX, listed, printable};
 
-use super::directory::apparent_stem;
+use super::directory::{Skip, skip};
+use super::is_own_name;
 
 /// The treatment of a file by the mounts at and above it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,8 +14,10 @@ enum Coverage {
     Outside,
     /// A `files` mount ignores it, perhaps in favor of a mount that is missing.
     Ignored,
-    /// It has the format of a `leaves` directory, which skips it.
+    /// A `leaves` directory skips it.
     Skipped,
+    /// A `leaves` directory would mount it if it were recursive.
+    InSubdirectory,
     /// It is deployed, or left out on purpose.
     Covered,
 }
@@ -31,12 +34,16 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
     let kinds: BTreeSet<_> = by_source.keys().filter_map(|file| kind(file)).collect();
 
     let mut found = Vec::new();
+    let mut advice = "add a [[mount]] for the files that you want to sync";
     for file in files.map(Path::new) {
         let coverage = coverage(file, &by_source);
         if coverage == Coverage::Covered {
             continue;
         }
-        if coverage == Coverage::Skipped || kind(file).is_some_and(|kind| kinds.contains(&kind)) {
+        if coverage == Coverage::InSubdirectory {
+            advice = "to sync the files in subdirectories, set `recursive = true` in the [[mount]]";
+        }
+        if coverage >= Coverage::Skipped || kind(file).is_some_and(|kind| kinds.contains(&kind)) {
             found.push(file.to_string_lossy());
         } else if coverage == Coverage::Outside
             && file.ends_with("solrconfig.xml")
@@ -48,7 +55,7 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
     }
     (!found.is_empty()).then(|| {
         format!(
-            "no mount covers {}; add a [[mount]] for the files that you want to sync",
+            "no mount covers {}; {advice}",
             printable(&listed(&found, NAMED_DETAILED_MAX))
         )
     })
@@ -70,14 +77,14 @@ fn coverage_by(mount: &Mount, file: &str) -> Coverage {
     if file.is_empty() {
         return Coverage::Covered;
     }
-    let is_hidden = file.split('/').any(|name| name.starts_with('.'));
     let name = file.rsplit('/').next().unwrap_or(file);
-    match mount.layout {
-        Layout::Files if mount.ignores(file) => Coverage::Ignored,
-        Layout::Files => Coverage::Covered,
-        Layout::Leaves if mount.ignores(file) => Coverage::Covered,
-        Layout::Leaves if is_hidden || apparent_stem(name).is_none() => Coverage::Outside,
-        Layout::Leaves => Coverage::Skipped,
+    match (mount.layout, skip(mount, file, name)) {
+        (Layout::Files, Some(Skip::Ignored)) => Coverage::Ignored,
+        (Layout::Files, _) | (Layout::Leaves, Some(Skip::Ignored)) => Coverage::Covered,
+        (Layout::Leaves, Some(Skip::Hidden)) => Coverage::Outside,
+        (Layout::Leaves, Some(Skip::Subdirectory)) => Coverage::InSubdirectory,
+        (Layout::Leaves, Some(Skip::Extension)) if is_readme(name) || is_own_name(name) => Coverage::Outside,
+        (Layout::Leaves, Some(Skip::Extension) | None) => Coverage::Skipped,
     }
 }
 
@@ -91,6 +98,11 @@ fn kind(file: &Path) -> Option<(&Path, &str)> {
         other => other,
     };
     Some((file.parent()?, format))
+}
+
+fn is_readme(name: &str) -> bool {
+    name.get(..6)
+        .is_some_and(|start| start.eq_ignore_ascii_case("readme"))
 }
 
 fn differ_in_one_name(one: &Path, other: &Path) -> bool {

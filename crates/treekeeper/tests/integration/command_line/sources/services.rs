@@ -112,3 +112,47 @@ fn shared_name_in_a_subdirectory_is_reported_with_the_name_to_give_it() {
     );
     assert!(said(&fixture, "validate .", 1).contains("such as shop.yml"));
 }
+
+#[test]
+fn file_that_moves_into_a_skipped_directory_keeps_its_znodes() {
+    for (more, path) in [("", "spring/team/fax.yml"), (RECURSIVE, "spring/.old/fax.yml")] {
+        let fixture = synced(more, &[SHOP, FAX]);
+        push(&fixture, more, &[SHOP, (path, FAX.1)]);
+        let output = said(&fixture, "sync", 0);
+        assert_eq!(services(&fixture), "fax shop");
+        assert_eq!(output.contains("`recursive = true`"), more.is_empty(), "{output}");
+    }
+}
+
+#[test]
+fn namesake_in_a_subdirectory_does_not_keep_a_removed_file() {
+    let namesake = ("spring/old/fax.yml", FAX.1);
+    let fixture = synced("", &[SHOP, FAX, namesake]);
+    push(&fixture, "", &[SHOP, namesake]);
+    fixture.run("sync").expect(0);
+    assert_eq!(services(&fixture), "shop");
+}
+
+#[test]
+fn added_files_that_are_skipped_are_named() {
+    let more = "ignore = ['*.txt']\n";
+    let fixture = synced(more, &[SHOP]);
+    let added = [
+        "orders.yalm",
+        "billing",
+        "README.md",
+        "docs/readme",
+        ".editorconfig",
+        "notes.txt",
+    ];
+    let paths = added.map(|name| format!("spring/{name}"));
+    let files = Vec::from_iter(paths.iter().map(|path| (&**path, "")).chain([SHOP]));
+    push(&fixture, more, &files);
+    for command in ["plan", "sync"] {
+        let output = said(&fixture, command, 0);
+        assert!(
+            output.contains("no mount covers spring/billing, spring/orders.yalm;"),
+            "{output}"
+        );
+    }
+}

@@ -60,7 +60,11 @@ pub fn expand(
             skipped,
             skipped_below,
         } = files_of(declaration, listed, encrypted, &named, &mut errors);
-        mounts.extend(files.iter().map(|(stem, name)| declaration.member(stem, name)));
+        mounts.extend(
+            files
+                .iter()
+                .map(|(stem, name)| declaration.member(stem, name, encrypted)),
+        );
         let directory = MountedDirectory {
             at: declaration.mount.at.clone(),
             from: declaration.mount.from.clone(),
@@ -206,7 +210,7 @@ fn stem(name: &str) -> Option<&str> {
 
 impl DeclaredMount {
     /// Returns the mount of one file of this directory.
-    fn member(&self, stem: &str, name: &str) -> DeclaredMount {
+    fn member(&self, stem: &str, name: &str, encrypted: &[EncryptedFiles]) -> DeclaredMount {
         let mount = Mount {
             at: self.mount.at.join(stem),
             from: below(&self.mount.from, name),
@@ -219,7 +223,7 @@ impl DeclaredMount {
             mount,
             ..self.clone()
         };
-        member.name_warnings = names::warnings(&member, name);
+        member.name_warnings = names::warnings(&member, name, encrypted);
         member
     }
 }

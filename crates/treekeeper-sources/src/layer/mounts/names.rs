@@ -4,6 +4,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::printable;
 
 use super::DeclaredMount;
+use crate::layer::EncryptedFiles;
 use crate::treefile::Diagnostic;
 
 /// Returns the name after its directory for a file in a subdirectory that Spring reads for every service.
@@ -16,7 +17,7 @@ pub(super) fn name_for_service(path: &str) -> Option<String> {
 }
 
 /// Returns the warnings about the mount of the file at `path` in its directory.
-pub(super) fn warnings(member: &DeclaredMount, path: &str) -> Vec<Diagnostic> {
+pub(super) fn warnings(member: &DeclaredMount, path: &str, encrypted: &[EncryptedFiles]) -> Vec<Diagnostic> {
     let mount = &member.mount;
     let warning = |problem: &str, help: String| Diagnostic {
         code: Code::MISLEADING_NAME,
@@ -37,6 +38,20 @@ pub(super) fn warnings(member: &DeclaredMount, path: &str) -> Vec<Diagnostic> {
     {
         let help = format!("if it is for one service, name it after that service, such as {name}");
         warnings.push(warning("which every service reads", help));
+    }
+
+    // sops takes the format from the last extension, so its users put their suffix before it.
+    let name = path.rsplit('/').next().unwrap_or(path);
+    if let Some(rule) = EncryptedFiles::of(encrypted, &mount.from)
+        && !name.ends_with(&rule.suffix)
+        && let Some((stem, extension)) = name.rsplit_once(&format!("{}.", rule.suffix))
+    {
+        let help =
+            format!("encrypt {stem}.{extension} in place, and list it in `files` of the [[encrypted]] rule");
+        warnings.push(warning(
+            "because `suffix` is only removed from the end of a name",
+            printable(&help).into_owned(),
+        ));
     }
     warnings
 }

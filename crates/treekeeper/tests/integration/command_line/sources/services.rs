@@ -156,3 +156,19 @@ fn added_files_that_are_skipped_are_named() {
         );
     }
 }
+
+#[test]
+fn suffix_before_the_extension_is_reported() {
+    let more = "[[encrypted]]\nfiles = ['*.enc.yml', '*.enc']\nwith = 'sops'\nsuffix = '.enc'\n";
+    let fixture = Fixture::new();
+    push(
+        &fixture,
+        more,
+        &[("spring/shop.enc.yml", SHOP.1), ("spring/fax.yml.enc", FAX.1)],
+    );
+    for command in ["validate .", "plan"] {
+        let output = said(&fixture, command, 0);
+        assert_eq!(output.matches("`suffix`").count(), 1, "{output}");
+        assert!(output.contains("encrypt shop.yml in place"), "{output}");
+    }
+}

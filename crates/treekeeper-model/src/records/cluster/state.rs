@@ -195,6 +195,9 @@ pub struct ClusterState {
     /// complete sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protected: Vec<String>,
+    /// The mounts of returned files in which a rollback has kept other clients' znodes. Those are not taken over.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shared_roots: BTreeSet<String>,
     /// The identities that `self` of the ACL rules stood for, without hashes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub identities: Vec<String>,
@@ -284,6 +287,7 @@ impl ClusterState {
             undone: None,
             carried: None,
             protected: Vec::new(),
+            shared_roots: BTreeSet::new(),
             identities: Vec::new(),
             decrypted: SecretPaths::default(),
             tree_sha256: None,

@@ -1,5 +1,6 @@
 //! The checks of a plan that need no request.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::{Rollout, named_canaries};
@@ -193,14 +194,25 @@ impl Deployment<'_> {
         let roots = state.iter().flat_map(|state| state.roots.iter());
         let orphans = state.iter().flat_map(|state| &state.orphans);
         let orphans = orphans.filter(|orphan| !self.is_returning_file(orphan));
-        let managed = roots.chain(orphans).map(String::as_str);
+        let shared: BTreeSet<&str> = plan
+            .changes
+            .iter()
+            .filter_map(|change| self.root_of_foreign(change))
+            .collect();
+        let managed = roots
+            .chain(orphans)
+            .map(String::as_str)
+            .filter(|root| !shared.contains(root));
 
         let taken_over = self.policy.overrides.take_over.iter();
         let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
         let mut losses = TakeoverLosses::of(plan, &managed.chain(taken_over).collect())?;
         losses.has_orphan = state.is_some_and(|state| {
             let mut roots = losses.roots.iter();
-            roots.any(|root| state.orphans.contains(&root.as_str()[1..]))
+            roots.any(|root| {
+                state.orphans.contains(&root.as_str()[1..])
+                    || state.shared_roots.contains(&root.as_str()[1..])
+            })
         });
         Some(losses)
     }

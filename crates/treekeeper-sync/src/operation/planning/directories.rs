@@ -10,6 +10,7 @@ use treekeeper_model::{DesiredTree, Intent, LiveNode, LiveTree, Revision, ZnodeP
 
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
+use crate::plan::{Change, Plan};
 
 impl Deployment<'_> {
     /// Returns a commit that must be read to know what a former root at or in a directory consisted of.
@@ -76,6 +77,59 @@ impl Deployment<'_> {
     pub fn is_returning_file(&self, orphan: &str) -> bool {
         let parent = ZnodePath::root().join(orphan).parent();
         self.desired.defines(orphan) && parent.is_some_and(|parent| self.desired.is_directory(&parent))
+    }
+
+    /// Returns the root of a znode that a rollback must keep, because it brings the root's file back or has done so.
+    fn returned_root<'p>(&self, path: &'p ZnodePath) -> Option<&'p str> {
+        let state = self.cluster.state.state()?;
+        let root = self.desired.root_of(path)?;
+        let is_returning = self.policy.intent == Intent::Rollback
+            && !state.roots.contains(root)
+            && self.desired.is_file_of_directory(&ZnodePath::root().join(root));
+        (is_returning || state.shared_roots.contains(root)).then_some(root)
+    }
+
+    /// Returns the root of such a znode, if a change deletes it although no deployed commit has defined it.
+    pub fn root_of_foreign<'c>(&self, change: &'c Change) -> Option<&'c str> {
+        let Change::Delete { path, .. } = change else {
+            return None;
+        };
+        let root = self.returned_root(path)?;
+        let commits = self
+            .cluster
+            .current()
+            .into_iter()
+            .chain(self.interrupted_commits());
+        let mut trees = commits.filter_map(|commit| self.tree_of(&commit));
+        trees.all(|old| old.tree.find(path).is_none()).then_some(root)
+    }
+
+    /// Takes the deletions of other clients' znodes below returning files out of a rollback.
+    pub fn keep_beside_returning_files(&self, plan: &mut Plan) {
+        let overrides = &self.policy.overrides;
+        let is_granted = |path: &ZnodePath| {
+            overrides.overwrite.contains(path) || overrides.take_over.iter().any(|root| path.is_within(root))
+        };
+        let foreign = plan
+            .changes
+            .iter()
+            .filter(|change| self.root_of_foreign(change).is_some());
+        let kept: BTreeSet<ZnodePath> = foreign
+            .map(|change| change.path().clone())
+            .filter(|path| !is_granted(path))
+            .collect();
+        if !kept.is_empty() {
+            plan.keep_drift(|path| kept.contains(path));
+        }
+    }
+
+    /// Returns the returned files' roots that still have other clients' znodes after a plan.
+    pub fn shared_roots(&self, plan: &Plan) -> BTreeSet<String> {
+        let roots = plan
+            .kept_drift
+            .iter()
+            .filter_map(|change| self.root_of_foreign(change));
+        roots.map(str::to_owned).collect()
     }
 
     /// Warns of each removed file whose znodes are unknown, because this machine cannot decrypt it.

@@ -54,6 +54,10 @@ impl Deployment<'_> {
             return;
         }
 
+        if is_rollback {
+            self.keep_beside_returning_files(plan);
+        }
+
         // Only the trees of the earlier commits can tell drift from the changes of this commit.
         let desired = &self.planned_tree(desired);
         let earlier = self.earlier_trees();

@@ -39,6 +39,9 @@ impl Deployment<'_> {
         let kept = kept.map(str::to_owned);
         state.orphans = kept.chain(spared).chain(self.kept_by_overlays(read)).collect();
         state.roots = self.managed_roots(read);
+        if !self.versions.only_notes() {
+            state.shared_roots = self.shared_roots(plan);
+        }
 
         state.repository = Some(self.target.repository.clone());
         self.versions.note_source(&mut state);
@@ -148,6 +151,7 @@ impl Deployment<'_> {
         state.orphans.extend(older);
         state.orphans.extend(self.kept_by_overlays(read));
         state.roots = newer;
+        state.shared_roots.extend(self.shared_roots(plan));
 
         // The sync that finishes an interrupted one must not need the operator's flags again.
         state.grants = self.policy.overrides.kept_for(revision);

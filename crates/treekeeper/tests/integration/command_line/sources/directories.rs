@@ -172,7 +172,7 @@ fn restored_file_does_not_take_over_another_clients_znodes() {
     fixture.run("sync").expect(0);
 
     push(&fixture, "", &[SHOP, FAX]);
-    for command in ["sync", "rollback 1"] {
+    for command in ["sync", "sync --repair"] {
         let output = said(&fixture, command, 3);
         assert!(output.contains("/config/fax is not managed by"), "{output}");
         assert!(output.contains("/config/fax/kafka"), "{output}");

@@ -172,3 +172,34 @@ fn suffix_before_the_extension_is_reported() {
         assert!(output.contains("encrypt shop.yml in place"), "{output}");
     }
 }
+
+#[test]
+fn rollback_brings_a_file_back_without_taking_over_other_znodes() {
+    for on_drift in ["overwrite", "keep", "refuse", "never-overwrite"] {
+        let fixture = synced("", &[SHOP, FAX]);
+        fixture.configure(&format!("on_drift = '{on_drift}'"));
+        push(&fixture, "", &[SHOP]);
+        fixture.run("sync").expect(0);
+        for path in ["/config/fax", "/config/fax/port", "/config/fax/kafka"] {
+            fixture.session().create(path, b"9");
+        }
+
+        fixture.run("rollback 1").expect(0);
+        assert_eq!(fixture.session().json("/config/fax/port"), 2, "{on_drift}");
+        fixture.run("unpin").expect(0);
+
+        // A later commit can delete the file's own keys, and no sync deletes the other znode.
+        push(&fixture, "", &[SHOP, (FAX.0, "size: 3")]);
+        fixture.run("sync --on-drift keep").expect(0);
+        for command in ["sync --repair", "sync --repair --on-drift overwrite"] {
+            assert!(
+                said(&fixture, command, 3).contains("/config/fax/kafka"),
+                "{on_drift}"
+            );
+        }
+        fixture
+            .run("sync --repair --on-drift overwrite --take-over /config/fax")
+            .expect(0);
+        assert_eq!(fixture.session().children("/config/fax"), ["size"]);
+    }
+}

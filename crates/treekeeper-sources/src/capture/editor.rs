@@ -340,7 +340,7 @@ fn line_counts(bytes: &[u8]) -> BTreeMap<&[u8], usize> {
 }
 
 /// Returns whether a file of a working copy equals a committed file; git may have converted all line endings to CRLF.
-fn is_checkout(file: &[u8], committed: &[u8]) -> bool {
+pub(super) fn is_checkout(file: &[u8], committed: &[u8]) -> bool {
     let lines = committed.split(|byte| *byte == b'\n');
     file == committed || file == lines.collect::<Vec<_>>().join(&b"\r\n"[..])
 }

@@ -8,6 +8,7 @@ mod editor;
 mod files;
 mod leaves;
 mod properties;
+mod removed_files;
 mod secrets;
 mod shared_json;
 #[cfg(test)]
@@ -55,6 +56,39 @@ pub struct Capture {
 /// # Errors
 /// The errors in the working copy before any edit.
 pub fn capture(
+    copy: &WorkingCopy,
+    drift: &[DriftedZnode],
+    read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
+) -> Result<Capture, Vec<Diagnostic>> {
+    let removed = removed_files::find(copy, drift, read_deployed);
+    if removed.is_empty() {
+        return edit(copy, drift, read_deployed);
+    }
+
+    let decision = |path: &ZnodePath| {
+        iter::successors(Some(path.clone()), ZnodePath::parent).find_map(|it| removed.get(&it))
+    };
+    let (below, others): (Vec<_>, Vec<_>) =
+        drift.iter().cloned().partition(|it| decision(&it.path).is_some());
+    let mut rest = copy.clone();
+    rest.mounts
+        .retain(|it| removed.get(&it.mount.at).is_none_or(Result::is_err));
+    let mut capture = edit(&rest, &others, read_deployed)?;
+    for DriftedZnode { path, .. } in below {
+        match decision(&path) {
+            Some(Ok(file)) => {
+                capture.files.insert(file.clone(), None);
+                capture.captured.insert(path, [file.clone()].into());
+            }
+            Some(Err(reason)) => drop(capture.skipped.insert(path, reason.clone())),
+            None => {}
+        }
+    }
+    Ok(capture)
+}
+
+/// Like [`capture`], for drift that removes no file of a directory.
+fn edit(
     copy: &WorkingCopy,
     drift: &[DriftedZnode],
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,

@@ -26,6 +26,10 @@ pub struct WorkingCopy {
     pub tree_files: Vec<String>,
     /// The mounts, the lowest layer first.
     pub mounts: Vec<DeclaredMount>,
+    /// The `leaves` mounts of encrypted files, which are not among `mounts`.
+    pub encrypted_mounts: Vec<treekeeper_model::Mount>,
+    /// The directories of the layers, the lowest first.
+    pub layers: Vec<String>,
     /// The rules of the repository files.
     pub ownership: treekeeper_model::Ownership,
     pub rules: Rules,
@@ -33,6 +37,16 @@ pub struct WorkingCopy {
 }
 
 impl WorkingCopy {
+    /// Returns whether a file is outside the last layer.
+    pub(super) fn is_in_lower_layer(&self, file: &str) -> bool {
+        let holders = self
+            .layers
+            .iter()
+            .filter(|layer| *layer == "." || file.starts_with(&format!("{layer}/")));
+        let innermost = holders.max_by_key(|layer| if *layer == "." { 0 } else { layer.len() });
+        innermost != self.layers.last()
+    }
+
     /// Returns the desired tree of the working copy, with these files in place of its own.
     pub(super) fn evaluate(&self, files: &Files) -> Result<DesiredTree, Vec<Diagnostic>> {
         let sources: Vec<SourceFile> = self.tree_files.iter().map(|name| source(files, name)).collect();

@@ -261,6 +261,7 @@ impl Vault {
         }
 
         Leaves {
+            has_other_profiles: false,
             // The source and the spans are empty, so that no diagnostic can quote the plaintext.
             source: Arc::new(SourceFile {
                 name: file.clone(),

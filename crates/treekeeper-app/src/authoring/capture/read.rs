@@ -25,6 +25,7 @@ pub(super) fn working_copy(
     let mut copy = WorkingCopy {
         rules: rules.clone(),
         secret: secret.clone(),
+        layers: layers.to_vec(),
         ..WorkingCopy::default()
     };
 
@@ -105,6 +106,7 @@ fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
     for declared in copy.mounts.extract_if(.., is_hidden) {
         // It is unknown which keys of the file are secret, and so where a new key belongs.
         copy.secret.add_subtree(&declared.mount.at);
+        copy.encrypted_mounts.push(declared.mount);
     }
 
     let names: Vec<String> = copy

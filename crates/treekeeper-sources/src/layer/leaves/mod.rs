@@ -37,6 +37,8 @@ pub struct Leaves {
     /// The file that locations refer to: see [`SourceFile::readable`].
     pub source: Arc<SourceFile>,
     pub leaves: Vec<Leaf>,
+    /// Whether the file has keys for other profiles than those of the mount.
+    pub has_other_profiles: bool,
     pub warnings: Vec<Diagnostic>,
 }
 
@@ -90,11 +92,15 @@ pub fn leaves(
     if !errors.is_empty() {
         return Err(diagnostics(errors));
     }
+    let has_other_profiles = documents
+        .iter()
+        .any(|it| profiles::is_inactive(it, mount.profiles.as_deref()));
     let leaves = applied(documents, mount, limits).map_err(diagnostics)?;
     let warnings = diagnostics(warnings);
     Ok(Leaves {
         source,
         leaves,
+        has_other_profiles,
         warnings,
     })
 }

@@ -63,6 +63,13 @@ pub(super) fn select(document: Vec<Leaf>, profiles: Option<&[String]>) -> Result
     }
 }
 
+/// Returns whether a document has keys, and is for other profiles.
+pub(super) fn is_inactive(document: &[Leaf], profiles: Option<&[String]>) -> bool {
+    let is_condition = |leaf: &&Leaf| activation(&leaf.path, &leaf.text).is_some();
+    (1..document.len()).contains(&document.iter().filter(is_condition).count())
+        && select(document.to_vec(), profiles).is_ok_and(|leaves| leaves.is_empty())
+}
+
 /// Returns whether any of the comma-separated expressions of an activation key is true.
 fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
     let Some(profiles) = profiles else {

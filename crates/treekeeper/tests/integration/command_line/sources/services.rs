@@ -203,3 +203,71 @@ fn rollback_brings_a_file_back_without_taking_over_other_znodes() {
         assert_eq!(fixture.session().children("/config/fax"), ["size"]);
     }
 }
+
+fn delete_service(fixture: &Fixture, name: &str) {
+    fixture.repository.git(&["reset", "--quiet", "--hard"]);
+    fixture.session().delete(&format!("/config/{name}/port"));
+    fixture.session().delete(&format!("/config/{name}"));
+}
+
+#[test]
+fn capture_removes_the_file_of_a_deleted_service() {
+    let fixture = synced(RECURSIVE, &[SHOP, ("spring/team/fax.yml", FAX.1)]);
+    delete_service(&fixture, "fax");
+    fixture.session().set("/config/shop/port", b"9");
+    said(&fixture, "capture", 0);
+    assert_eq!(
+        fixture.repository.git(&["diff", "--name-status"]).trim(),
+        "M\tspring/shop.yml\nD\tspring/team/fax.yml"
+    );
+}
+
+#[test]
+fn capture_only_names_a_file_that_holds_more_than_the_deleted_service() {
+    let assert_named = |fixture: &Fixture, why: &str| {
+        let before = fixture.repository.git(&["diff"]);
+        let output = said(fixture, "capture", 1);
+        assert!(
+            output.contains("spring/fax.yml yourself") && output.contains(why),
+            "{output}"
+        );
+        assert_eq!(fixture.repository.git(&["diff"]), before);
+    };
+
+    let documents = (
+        FAX.0,
+        "port: 2\n---\nspring.config.activate.on-profile: dev\nport: 3\n",
+    );
+    let encrypted = "[[encrypted]]\nfiles = ['fax.yml']\nwith = 'test'\n";
+    for (more, files, why) in [
+        ("profiles = []\n", &[SHOP, documents][..], "other profiles"),
+        ("", &[FAX], "no file left"),
+        (encrypted, &[SHOP, FAX], "is encrypted"),
+    ] {
+        let fixture = Fixture::new();
+        fixture.configure(
+            "[decrypt.test]\nrun = ['cat']\npaths = ['/config/**']\nallow_world_readable = true\n",
+        );
+        push(&fixture, more, files);
+        fixture.run("sync").expect(0);
+        delete_service(&fixture, "fax");
+        assert_named(&fixture, why);
+    }
+
+    let fixture = synced("", &[SHOP, FAX]);
+    delete_service(&fixture, "fax");
+    std::fs::write(fixture.repository.path().join(FAX.0), "# The fax\nport: 2\n").unwrap();
+    assert_named(&fixture, "not deployed");
+
+    let fixture = Fixture::new();
+    fixture.configure("git.path = ['base', 'prod']");
+    fixture.push_files(&[
+        ("base/treekeeper.toml", MOUNT),
+        ("base/spring/fax.yml", FAX.1),
+        ("prod/treekeeper.toml", MOUNT),
+        ("prod/spring/shop.yml", SHOP.1),
+    ]);
+    fixture.run("sync").expect(0);
+    delete_service(&fixture, "fax");
+    assert_named(&fixture, "lower layer");
+}

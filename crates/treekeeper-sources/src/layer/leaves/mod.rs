@@ -20,6 +20,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub use print::print_leaves;
+pub(super) use spring::cipher_warning;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Mount, ZnodePath, check_name};

@@ -6,8 +6,10 @@ use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_model::spring::{indexes, list_of};
 
+use super::Leaves;
 use super::fault::Fault;
 use super::{DIAGNOSTICS_MAX, Leaf, property_name};
+use crate::treefile::Diagnostic;
 
 /// The properties that Spring needs before it reads ZooKeeper, in their uniform spelling.
 const EARLY_PROPERTIES: [&str; 8] = [
@@ -56,6 +58,21 @@ pub(super) fn warnings(at: &ZnodePath, layers: &[Vec<Leaf>]) -> Vec<(usize, Faul
         .chain(spellings(&keys))
         .take(DIAGNOSTICS_MAX)
         .collect()
+}
+
+/// Returns the warning about the first value of a file that only a Config Server would have decrypted.
+pub fn cipher_warning(file: &Leaves) -> Option<Diagnostic> {
+    let first = file
+        .leaves
+        .iter()
+        .find(|leaf| leaf.text.starts_with("{cipher}"))?;
+    let fault = Fault {
+        code: Code::SPRING_KEY,
+        message: "this file has {cipher} values, which ZooKeeper does not decrypt".to_owned(),
+        at: first.at.clone(),
+        help: "set `encrypt.key` in each service that reads them, or use an encrypted file",
+    };
+    Some(fault.in_file(&file.source))
 }
 
 impl Key<'_> {

@@ -211,7 +211,12 @@ impl Grafter<'_> {
                 });
                 match leaves::leaves(&file, &declared.mount, self.limits) {
                     Err(found) => self.found.extend(found),
-                    Ok(leaves) => read.push(leaves),
+                    Ok(mut leaves) => {
+                        if declared.mount.content_warnings {
+                            leaves.warnings.extend(leaves::cipher_warning(&leaves));
+                        }
+                        read.push(leaves);
+                    }
                 }
             }
         }

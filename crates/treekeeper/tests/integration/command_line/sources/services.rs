@@ -271,3 +271,20 @@ fn capture_only_names_a_file_that_holds_more_than_the_deleted_service() {
     delete_service(&fixture, "fax");
     assert_named(&fixture, "lower layer");
 }
+
+/// Returns the output of `validate` for these files.
+fn validated(more: &str, files: &[(&str, &str)], code: i32) -> String {
+    let fixture = Fixture::new();
+    push(&fixture, more, files);
+    said(&fixture, "validate .", code)
+}
+
+#[test]
+fn cipher_values_are_reported_once_for_a_file() {
+    let files = [
+        ("spring/shop.yml", "a: '{cipher}01'\nb: '{cipher}02'\n"),
+        ("spring/fax.properties", "a={cipher}03"),
+    ];
+    assert_eq!(validated("", &files, 0).matches("encrypt.key").count(), 2);
+    assert!(!validated("content_warnings = false", &files, 0).contains("warning"));
+}

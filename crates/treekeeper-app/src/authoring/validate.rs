@@ -170,6 +170,7 @@ impl TreeFiles {
             if self.directory.is_some() {
                 warnings.extend(collections.warnings(desired));
             }
+            warnings.extend(layer::precedence_warnings(desired, &expanded.mounts));
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
             warnings.extend(
                 owners

@@ -38,7 +38,7 @@ pub use mounts::refusal::inside_submodule;
 pub use mounts::strays::{is_directory_file, is_stray};
 pub use mounts::{
     DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountedFile, expand, export_files, mount,
-    refused, select, unmounted_warning,
+    precedence_warnings, refused, select, unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 pub use vault::{Decrypt, Vault};

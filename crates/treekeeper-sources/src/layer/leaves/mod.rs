@@ -20,7 +20,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub use print::print_leaves;
-pub(super) use spring::cipher_warning;
+pub(super) use spring::{cipher_warning, uniform};
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Mount, ZnodePath, check_name};
@@ -247,6 +247,6 @@ fn has_slash_in_brackets(key: &str) -> bool {
 }
 
 /// Returns the name of the property that Spring reads from the znode at this path.
-fn property_name(path: &str) -> String {
+pub(super) fn property_name(path: &str) -> String {
     path.replace('/', ".").replace(".[", "[")
 }

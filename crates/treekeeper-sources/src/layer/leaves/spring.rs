@@ -178,7 +178,7 @@ fn property(name: &str) -> &str {
 }
 
 /// Returns the spelling by which Spring compares names. The context and whatever is in brackets are literal.
-fn uniform(name: &str) -> String {
+pub fn uniform(name: &str) -> String {
     let relaxed = property(name);
     let mut uniform = name[..name.len() - relaxed.len()].to_owned();
     let mut is_literal = false;

@@ -6,6 +6,7 @@ mod directory;
 mod export;
 mod graft;
 mod names;
+mod precedence;
 pub(super) mod refusal;
 pub(super) mod strays;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub use directory::{ExpandedMounts, expand};
 pub use export::{ExportedFiles, export_files};
 pub use graft::mount;
 pub(super) use graft::plan_warnings;
+pub use precedence::precedence_warnings;
 pub use unmounted::unmounted_warning;
 
 use treekeeper_model::{Layout, Mount, SharedBytes, check_name};

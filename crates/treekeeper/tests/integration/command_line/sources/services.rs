@@ -288,3 +288,30 @@ fn cipher_values_are_reported_once_for_a_file() {
     assert_eq!(validated("", &files, 0).matches("encrypt.key").count(), 2);
     assert!(!validated("content_warnings = false", &files, 0).contains("warning"));
 }
+
+#[test]
+fn keys_that_a_service_now_wins_are_named_without_values() {
+    let shared = "pool:\n  max-size: 71\nsame: 1\nurl: 72\nhosts: [a, b]\n";
+    let own = "pool.maxSize: 81\nsame: 1\nurl: 82\nhosts: [a]\n";
+    let files = |name| {
+        [
+            (name, shared),
+            ("spring/shop.yml", own),
+            ("spring/shop-prod.yml", "url: 3"),
+            ("spring/shop-dev.yml", "url: 4"),
+        ]
+    };
+
+    let output = validated("", &files("spring/application-prod.yml"), 0);
+    let warnings = Vec::from_iter(output.lines().filter(|line| line.starts_with("warning")));
+    insta::assert_snapshot!(warnings.join("\n"), @"");
+    assert!(!output.contains("71") && !output.contains("81"), "{output}");
+
+    let encrypted = "[[encrypted]]\nfiles = ['shop.yml']\nwith = 'sops'\n";
+    for (more, name) in [
+        ("", "spring/application,prod.yml"),
+        (encrypted, "spring/application-prod.yml"),
+    ] {
+        assert!(!validated(more, &files(name), 0).contains("Config Server"));
+    }
+}

@@ -34,7 +34,10 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
     while let Some(event) = parser.next_event() {
         let (event, span) = event.map_err(|error| {
             let at = places.offset(error.marker());
-            GraphError::syntax(error.info(), at..at)
+            GraphError {
+                help: help_for(error.info(), text, at),
+                ..GraphError::syntax(error.info(), at..at)
+            }
         })?;
         let at = places.offset(&span.start)..places.offset(&span.end);
         // Remember the first node that has a tag, such as `!!int`.
@@ -73,6 +76,38 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
 
     let graph = builder.finish();
     Ok(Yaml { graph, first_tagged })
+}
+
+/// Returns the advice for one of the parser's errors at an offset, if its cause is clear.
+fn help_for(message: &str, text: &str, at: usize) -> Option<&'static str> {
+    let start = text[..at].rfind(['\n', '\r']).map_or(0, |end| end + 1);
+    let is_tabbed = text[start..].trim_start_matches(' ').starts_with('\t');
+    // The parser reads a key without a colon as a value that goes on to the next key.
+    let previous = text[..start]
+        .lines()
+        .map(str::trim)
+        .rfind(|line| !line.is_empty() && !line.starts_with('#'));
+    let lacks_colon =
+        previous.is_some_and(|line| !(line.contains(": ") || line.ends_with(':') || line.starts_with('-')));
+
+    if is_tabbed || message.split(' ').any(|word| matches!(word, "tab" | "tabs")) {
+        Some("indent with spaces instead of tabs")
+    } else if message.starts_with("simple key") || (message.starts_with("mapping values") && lacks_colon) {
+        Some("put a colon and a space after each key; check the previous line too")
+    } else if message == "invalid indentation in quoted scalar" {
+        Some(
+            "close the quotes, or indent the value's later lines more than its key, although Spring does not require that",
+        )
+    } else if matches!(
+        message,
+        "invalid indentation" | "invalid indentation in flow construct"
+    ) {
+        Some(
+            "close the brackets, or indent the later lines between them more than their key, although Spring does not require that",
+        )
+    } else {
+        None
+    }
 }
 
 /// Returns the graph of a text in which no map has a key twice.

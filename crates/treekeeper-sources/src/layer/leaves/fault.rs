@@ -13,13 +13,14 @@ pub(super) struct Fault {
     pub code: Code,
     pub message: String,
     pub at: Range<usize>,
+    /// Empty if no advice is known to fit.
     pub help: &'static str,
 }
 
 impl From<GraphError> for Fault {
     fn from(error: GraphError) -> Fault {
         let mut fault = Fault::syntax(error.message, error.at);
-        fault.help = error.help.unwrap_or(fault.help);
+        fault.help = error.help.unwrap_or_default();
         if error.is_expansion {
             fault.code = Code::ALIAS_EXPANSION;
         }
@@ -64,7 +65,7 @@ impl Fault {
                 text: String::new(),
             },
             secondary: None,
-            help: Some(self.help.to_owned()),
+            help: (!self.help.is_empty()).then(|| self.help.to_owned()),
         }
     }
 }

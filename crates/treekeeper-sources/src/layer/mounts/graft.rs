@@ -124,8 +124,12 @@ pub fn plan_warnings(warnings: &[Diagnostic]) -> MountWarnings {
 fn one_line(warning: &Diagnostic) -> String {
     let file = &warning.primary.source.name;
     let line = warning.place().0;
-    let help = warning.help.as_deref().unwrap_or_default();
-    printable(&format!("{file}:{line}: {}; {help}", warning.message)).into_owned()
+    let help = warning
+        .help
+        .as_ref()
+        .map(|help| format!("; {help}"))
+        .unwrap_or_default();
+    printable(&format!("{file}:{line}: {}{help}", warning.message)).into_owned()
 }
 
 /// Returns the data of all znodes that either set defines; `above` wins where both do.

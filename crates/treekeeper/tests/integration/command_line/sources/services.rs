@@ -315,3 +315,27 @@ fn keys_that_a_service_now_wins_are_named_without_values() {
         assert!(!validated(more, &files(name), 0).contains("Config Server"));
     }
 }
+
+#[test]
+fn invalid_yaml_gets_only_help_that_fits() {
+    for (text, help) in [
+        ("a: 1\nb\nc: 2\n", Some("a colon")),
+        ("a:\n  b 1\n  c: 2\n", Some("a colon")),
+        ("a:\n  b:1\n  c: 2\n", Some("a colon")),
+        ("a:\n\tb: 1\n", Some("tabs")),
+        ("a:\n  b: 'one\n  two'\n", Some("close the quotes")),
+        ("a:\n  b: [1,\n  2]\n", Some("close the brackets")),
+        ("a:\n  b: {\n    c: 1\n}\n", Some("close the brackets")),
+        ("a: 1\n  b: 2\n", None),
+        ("a:\n    b: 1\n  c: 2\n", None),
+        ("a: @b@\n", None),
+    ] {
+        let output = validated("", &[("spring/shop.yml", text)], 1);
+        let given = output.lines().find(|line| line.contains("= help:"));
+        assert_eq!(given.is_some(), help.is_some(), "{output}");
+        assert!(
+            given.zip(help).is_none_or(|(given, help)| given.contains(help)),
+            "{output}"
+        );
+    }
+}

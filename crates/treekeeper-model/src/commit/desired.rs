@@ -72,6 +72,8 @@ pub struct MountWarnings {
     pub strays: Vec<String>,
     /// About the keys of a `leaves` file; for a plan that changes the subtree.
     pub keys: Vec<String>,
+    /// Whether a `leaves` file has keys for other profiles, which would explain an empty subtree.
+    pub has_other_profiles: bool,
 }
 
 /// One layer's `leaves` mount of a directory: each of its files is mounted at `at/STEM`.

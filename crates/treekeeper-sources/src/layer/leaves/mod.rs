@@ -237,7 +237,11 @@ fn slash_in_key(key: &str, at: Range<usize>) -> Fault {
         format!("the key {key} contains /, which is the key separator"),
         at,
     )
-    .with_help("a znode name cannot contain a slash: rename the key")
+    .with_help(if has_slash_in_brackets(key) {
+        "a znode name cannot contain a slash: keep this key in the application's own file"
+    } else {
+        "a znode name cannot contain a slash: rename the key"
+    })
 }
 
 /// Returns whether a key has a slash between brackets, where Spring takes every character literally.

@@ -34,6 +34,7 @@ pub fn mount(
         desired,
         limits,
         found: Vec::new(),
+        has_other_profiles: false,
     };
 
     // Outer mounts come first, so that only ancestors of mounts are ever created implicitly.
@@ -153,6 +154,8 @@ struct Grafter<'a> {
     desired: DesiredTree,
     limits: &'a LayerLimits,
     found: Vec<Diagnostic>,
+    /// Whether the `leaves` files that were read last have keys for other profiles.
+    has_other_profiles: bool,
 }
 
 impl Grafter<'_> {
@@ -184,7 +187,10 @@ impl Grafter<'_> {
             at: at.clone(),
             trims: declared.mount.trim,
             has_content_warnings: declared.mount.content_warnings,
-            warnings: plan_warnings(warnings),
+            warnings: MountWarnings {
+                has_other_profiles: std::mem::take(&mut self.has_other_profiles),
+                ..plan_warnings(warnings)
+            },
         });
         Some(node)
     }
@@ -225,6 +231,7 @@ impl Grafter<'_> {
             }
         }
 
+        self.has_other_profiles = read.iter().any(|it| it.has_other_profiles);
         let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
         warnings.extend(
             layers

@@ -30,13 +30,26 @@ pub(super) fn warnings(plan: &Plan, desired: &DesiredTree, live: &LiveTree) -> V
             warnings.extend_from_slice(&mount.warnings.strays);
         }
     }
-    warnings.extend(of_empty_files(changed.into_keys(), desired));
+    for (has_other_profiles, lacked) in [(true, "no key for the mount's `profiles`"), (false, "no keys")] {
+        let mounts = changed
+            .values()
+            .filter(|(mount, _)| mount.warnings.has_other_profiles == has_other_profiles);
+        warnings.extend(of_empty_files(
+            mounts.map(|(mount, _)| &mount.at),
+            desired,
+            lacked,
+        ));
+    }
     warnings.extend(of_mixed_lists(plan, desired, live));
     warnings
 }
 
 /// Warns of the changed files of a directory that define no key.
-fn of_empty_files<'a>(changed: impl Iterator<Item = &'a ZnodePath>, desired: &DesiredTree) -> Option<String> {
+fn of_empty_files<'a>(
+    changed: impl Iterator<Item = &'a ZnodePath>,
+    desired: &DesiredTree,
+    lacked: &str,
+) -> Option<String> {
     let is_empty = |root: &&ZnodePath| {
         let node = desired.tree.find(root);
         // The keys of a file that was not decrypted are unknown.
@@ -57,7 +70,7 @@ fn of_empty_files<'a>(changed: impl Iterator<Item = &'a ZnodePath>, desired: &De
         _ => "become empty, because their files have",
     };
     let roots = listed(&empty, NAMED_REVIEW_MAX);
-    Some(format!("{roots} {verb} no key for the mount's `profiles`"))
+    Some(format!("{roots} {verb} {lacked}"))
 }
 
 /// Warns of Spring's changed lists that have ignored members.

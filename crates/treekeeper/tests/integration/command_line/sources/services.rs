@@ -339,3 +339,21 @@ fn invalid_yaml_gets_only_help_that_fits() {
         );
     }
 }
+
+#[test]
+fn gateway_key_and_blank_file_get_their_own_advice() {
+    for file in [
+        ("spring/gateway.yml", "cors:\n  '[/**]':\n    age: 1\n"),
+        ("spring/gateway.properties", "cors.[/**].age=1"),
+    ] {
+        assert!(validated("", &[file], 1).contains("application's own file"));
+    }
+
+    let fixture = synced("profiles = []\n", &[SHOP, FAX]);
+    push(&fixture, "profiles = []\n", &[SHOP, (FAX.0, "# nothing\n")]);
+    let output = said(&fixture, "plan", 0);
+    assert!(
+        output.contains("/config/fax becomes empty, because its file has no keys"),
+        "{output}"
+    );
+}

@@ -116,6 +116,10 @@ impl Target {
             entries: entries(&directory),
             is_repository: existing.is_some(),
             mounts: existing.iter().flat_map(|it| it.mounts.clone()).collect(),
+            lower_directories: existing
+                .iter()
+                .flat_map(|it| it.lower_directories.clone())
+                .collect(),
         };
         Target {
             directory,
@@ -139,7 +143,15 @@ impl Target {
         let file = RepositoryFile::read(directory)?;
         let start = if self.existing.is_some() { "" } else { NEW_SETTINGS };
         let settings = file.extended(start, &repository.settings)?;
-        let (own, warnings) = self.own_files(repository);
+        let (own, mut warnings) = self.own_files(repository);
+        if let Some(existing) = &self.existing {
+            warnings.extend(
+                repository
+                    .files
+                    .iter()
+                    .filter_map(|(name, _)| existing.encryption_warning(name)),
+            );
+        }
 
         let mut new_files = NewFiles::default();
         new_files.add(&file.path);

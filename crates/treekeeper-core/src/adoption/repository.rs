@@ -24,6 +24,8 @@ pub struct Destination {
     pub is_repository: bool,
     /// The mounts of its files, with `from` relative to it.
     pub mounts: Vec<Mount>,
+    /// The `leaves` directories of the lower layers, the lowest first, each with `from` relative to its layer.
+    pub lower_directories: Vec<Mount>,
 }
 
 impl Destination {
@@ -122,9 +124,9 @@ pub fn repository(roots: &[AdoptedSubtree], destination: &Destination) -> Reposi
         let place = member.unwrap_or_else(|| place(root, directory, &mut taken));
         match root.form {
             Form::Mount(layout) if !is_member => made.settings.add_mount(root, &root.path, &place, layout),
-            Form::Mount(layout) => {
+            Form::Mount(_) => {
                 if let Some(mount) = root.path.parent().and_then(|home| undeclared.remove(&home)) {
-                    made.settings.add_mount(root, &mount.at, &mount.from, layout);
+                    made.settings.add_directory(root, &mount);
                 }
             }
             Form::TreeFile => {}
@@ -166,9 +168,19 @@ fn context_directories(
     destination: &Destination,
     taken: &mut BTreeSet<String>,
 ) -> BTreeMap<ZnodePath, Mount> {
+    let lower = |home: &ZnodePath| {
+        destination
+            .lower_directories
+            .iter()
+            .rfind(|mount| mount.at == *home)
+    };
+    let is_context = |root: &&AdoptedSubtree| {
+        root.system == System::Spring || root.path.parent().is_some_and(|home| lower(&home).is_some())
+    };
     let contexts = roots
         .iter()
-        .filter(|root| root.system == System::Spring && fits_directory(root));
+        .filter(is_context)
+        .filter(|root| fits_directory(root));
     let homes: BTreeMap<ZnodePath, &str> = contexts
         .filter_map(|root| root.path.parent().zip(directory_of(root)))
         .filter(|(home, _)| destination.mounts.iter().all(|mount| mount.at != *home))
@@ -183,13 +195,22 @@ fn context_directories(
                 .iter()
                 .any(|entry| Path::new(entry).starts_with(directory))
         };
-        let mut directory = (*usual).to_owned();
-        let mut is_free = homes.len() == 1 && !is_used(usual);
+        let lower = lower(home);
+        let mut directory = lower.map_or(*usual, |mount| &mount.from).to_owned();
+        let mut is_free = homes.len() == 1 && directory != "." && !is_used(&directory);
         while !is_free {
             directory = unique(&format!("{usual}/{}", file_name(home.name())), "", taken);
             is_free = !is_used(&directory);
         }
-        directories.insert(home.clone(), Mount::new(home.clone(), directory, Layout::Leaves));
+        // The files of all layers are merged, so they must be read alike.
+        let mount = match lower {
+            Some(lower) => Mount {
+                from: directory,
+                ..lower.clone()
+            },
+            None => Mount::new(home.clone(), directory, Layout::Leaves),
+        };
+        directories.insert(home.clone(), mount);
     }
     directories
 }

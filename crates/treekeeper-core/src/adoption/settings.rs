@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use treekeeper_model::Mount;
 use treekeeper_model::dubbo::RuleKind;
 use treekeeper_model::{Layout, ZnodePath, json_object, printable};
 
@@ -37,6 +38,17 @@ impl Additions {
         self.mounts += &format!("\n# {}\n{}", uptake(root), mount_section(at, from, layout));
         if layout == Layout::Files {
             self.mounts += &mount_options(root);
+        }
+    }
+
+    /// Adds the mount of a `leaves` directory, with the keys that differ from their defaults.
+    pub(super) fn add_directory(&mut self, root: &AdoptedSubtree, mount: &Mount) {
+        self.add_mount(root, &mount.at, &mount.from, mount.layout);
+        let keys = serde_json::to_value(mount).unwrap_or_default();
+        let keys = keys.as_object().into_iter().flatten();
+        for (key, value) in keys.filter(|(key, _)| !["at", "from", "layout"].contains(&key.as_str())) {
+            // Such a JSON value is valid TOML.
+            self.mounts += &format!("{key} = {value}\n");
         }
     }
 

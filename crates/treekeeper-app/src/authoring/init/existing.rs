@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::adoption::AdoptedSubtree;
+use treekeeper_model::Layout;
 use treekeeper_model::code::Code;
+use treekeeper_model::file_path::spelled;
 use treekeeper_model::{DesiredTree, Mount, OnDrift, Ownership, ZnodePath, phrase, printable, shell_word};
+use treekeeper_sources::layer::EncryptedFiles;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Depth;
 
@@ -12,6 +15,7 @@ use crate::authoring::repository_file::RepositoryFile;
 use crate::authoring::validate::TreeFiles;
 use crate::authoring::worktree::{has_tree, has_tree_files, layers_at};
 use crate::engine::Decrypters;
+use crate::git;
 use crate::git::{ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 use crate::settings::Settings;
@@ -25,6 +29,12 @@ pub struct ExistingRepository {
     pub directory: PathBuf,
     /// The mounts of the last layer.
     pub mounts: Vec<Mount>,
+    /// The `leaves` directories of the other layers.
+    pub lower_directories: Vec<Mount>,
+    /// The `[[encrypted]]` rules of all layers, relative to `top`.
+    encrypted: Vec<EncryptedFiles>,
+    /// The top of the clone.
+    top: PathBuf,
     pub ownership: Ownership,
     on_drift: OnDrift,
     /// `None` if the files define no znode.
@@ -66,6 +76,9 @@ impl ExistingRepository {
             directory: last.clone(),
             layers: layers.clone(),
             mounts: Vec::new(),
+            lower_directories: Vec::new(),
+            encrypted: Vec::new(),
+            top: git::top_of_clone(&absolute).unwrap_or(&absolute).to_owned(),
             ownership: rules.ownership.clone(),
             on_drift: OnDrift::default(),
             desired: None,
@@ -76,11 +89,19 @@ impl ExistingRepository {
             let settings = RepositoryFile::read(layer)?.settings;
             repository.ownership = repository.ownership.with(&settings.ownership);
             repository.on_drift = repository.on_drift.max(settings.on_drift);
-            repository.mounts = settings
-                .mounts
-                .into_iter()
-                .map(|declared| declared.mount)
-                .collect();
+            let name = repository.name_of(layer);
+            repository
+                .encrypted
+                .extend(settings.encrypted.into_iter().map(|rule| rule.below(&name)));
+
+            let mounts = settings.mounts.into_iter().map(|declared| declared.mount);
+            if layer == last {
+                repository.mounts = mounts.collect();
+            } else {
+                let is_directory =
+                    |mount: &Mount| mount.layout == Layout::Leaves && !layer.join(&mount.from).is_file();
+                repository.lower_directories.extend(mounts.filter(is_directory));
+            }
         }
         repository.desired = repository.evaluate()?.map_err(|(code, error)| {
             Problem::error(format!("the repository is invalid: {error}; nothing was written"))
@@ -161,6 +182,21 @@ impl ExistingRepository {
             warnings.extend(rule.map(|rule| rule.overriding(&root.path)));
         }
         warnings
+    }
+
+    /// Warns if a sync would try to decrypt a new file of the last layer.
+    pub(super) fn encryption_warning(&self, file: &str) -> Option<String> {
+        let name = self.name_of(&self.directory.join(file));
+        EncryptedFiles::of(&self.encrypted, &name)?;
+        Some(format!(
+            "{} matches an [[encrypted]] rule: encrypt it in place, and `git add` it again before you commit",
+            printable(&name)
+        ))
+    }
+
+    /// Returns a path as a commit spells it.
+    fn name_of(&self, path: &Path) -> String {
+        spelled(&path.strip_prefix(&self.top).unwrap_or(path).to_string_lossy())
     }
 
     /// Checks that the files on disk are valid, and have gained no znodes but those of `roots`.

@@ -357,3 +357,39 @@ fn gateway_key_and_blank_file_get_their_own_advice() {
         "{output}"
     );
 }
+
+#[test]
+fn added_service_gets_the_settings_of_a_lower_layer_and_the_advice_to_encrypt() {
+    let settings = "separator = '.'\nprofiles = ['prod']\nrecursive = true\n\
+                    [[encrypted]]\nfiles = ['till.*']\nwith = 'sops'\n";
+    let fixture = Fixture::new();
+    fixture.configure("git.path = ['base', 'prod']");
+    fixture.push_files(&[
+        (
+            "base/treekeeper.toml",
+            &format!("{}{settings}", MOUNT.replace("spring", "services")),
+        ),
+        ("base/services/shop.yml", SHOP.1),
+        ("prod/app.zk", "/app\n"),
+    ]);
+    fixture.run("sync").expect(0);
+    fixture.repository.git(&["reset", "--quiet", "--hard"]);
+    for (path, data) in [("/config/till", ""), ("/config/till/server.port", "80")] {
+        fixture.session().create(path, data.as_bytes());
+    }
+
+    let output = said(&fixture, "init --add /config/till", 0);
+    assert!(
+        output.contains("prod/services/till.yaml matches an [[encrypted]] rule"),
+        "{output}"
+    );
+    let written = std::fs::read_to_string(fixture.repository.path().join("prod/treekeeper.toml")).unwrap();
+    for line in [
+        "from = \"services\"",
+        "separator = \".\"",
+        "profiles = [\"prod\"]",
+        "recursive = true",
+    ] {
+        assert!(written.contains(line), "{written}");
+    }
+}

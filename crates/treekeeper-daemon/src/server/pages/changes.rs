@@ -8,7 +8,8 @@ use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::plan::Origin;
 use treekeeper_sync::plan::display::Colour;
 
-use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
+use super::sentences::dated;
+use super::{BAD, GOOD, PLAIN, Part, ROWS_MAX, WAIT};
 use crate::server::form::address;
 
 /// The maximum number of changes that are expanded by default.
@@ -46,7 +47,7 @@ pub(super) struct ChangeView {
     /// The link to the znode's page, if the znode exists.
     pub(super) address: String,
     /// The time of the znode's last write, if that is shown.
-    pub(super) written: String,
+    pub(super) written: Vec<Part>,
     /// The file and line that define the znode, and the commit that wrote them, if they were looked up.
     pub(super) place: String,
     pub(super) commit: String,
@@ -191,9 +192,9 @@ impl ChangeView {
             tone,
             word,
             // The first line may end with the time of the znode's last write, in parentheses.
-            written: first.split_once("  (").map_or(String::new(), |(_, written)| {
-                written.trim_end_matches(')').to_owned()
-            }),
+            written: first
+                .split_once("  (")
+                .map_or(Vec::new(), |(_, written)| dated(written.trim_end_matches(')'))),
             // `Changes::written` adds the defining line and its commit later.
             place: String::new(),
             commit: String::new(),

@@ -104,6 +104,8 @@ pub(super) fn times(status: &ClusterStatus) -> BTreeSet<String> {
     let known = &status.known;
     let mut times = BTreeSet::new();
 
+    let authors = status.hold_rows().into_iter().filter_map(|hold| hold.author);
+    times.extend(authors.map(|(_, at)| at));
     times.extend(known.git_failure.iter().map(|failure| failure.since.to_string()));
     times.extend(
         known
@@ -119,14 +121,25 @@ pub(super) fn times(status: &ClusterStatus) -> BTreeSet<String> {
     // These phrases quote no other text.
     let absences = status.missing().iter().map(|host| host.absence.clone());
     for phrase in absences.chain(known.pauses().iter().map(|pause| pause.scope())) {
-        let words = phrase.split(' ').map(|word| word.trim_end_matches(PUNCTUATION));
-        times.extend(
-            words
-                .filter(|word| word.parse::<Timestamp>().is_ok())
-                .map(str::to_owned),
-        );
+        times.extend(times_in(&phrase));
     }
     times
+}
+
+/// Returns a phrase that quotes no other text, with all of its times as ages.
+pub(super) fn dated(phrase: &str) -> Vec<Part> {
+    let frame = Frame {
+        times: times_in(phrase).collect(),
+        ..Frame::bare("")
+    };
+    frame.words(phrase)
+}
+
+fn times_in(phrase: &str) -> impl Iterator<Item = String> {
+    let words = phrase.split(' ').map(|word| word.trim_end_matches(PUNCTUATION));
+    words
+        .filter(|word| word.parse::<Timestamp>().is_ok())
+        .map(str::to_owned)
 }
 
 #[cfg(test)]

@@ -258,12 +258,13 @@ fn drift_leads_to_its_capture_its_ownership_rule_and_its_repair() {
     let fixture = Fixture::for_daemon();
     fixture.run("sync").expect(0);
     fixture.session().create("/app/state", b"");
-    let dashboard = Dashboard::start(&fixture, "operator");
+    let dashboard = Dashboard::start(&fixture, "admin");
     wait("the drift", || {
         dashboard.page("/").contains("href=\"/drift\">Review the drift")
     });
 
     let page = dashboard.page("/drift");
+    assert!(page.contains("written <time "), "{page}");
     assert!(
         page.contains("treekeeper capture") && page.contains("[ownership]"),
         "{page}"

@@ -86,6 +86,8 @@ impl Week {
             self.browser.control("Emulation.setEmulatedMedia", &media);
             self.resize(width);
             if let Some(directory) = std::env::var_os("TREEKEEPER_TEST_PICTURES") {
+                self.browser
+                    .run("document.documentElement.style.scrollbarGutter = 'auto'");
                 let height = self.browser.run("return document.documentElement.scrollHeight");
                 let clip = json!({ "x": 0, "y": 0, "width": width, "height": height, "scale": 1 });
                 let wanted = json!({ "captureBeyondViewport": true, "clip": clip });

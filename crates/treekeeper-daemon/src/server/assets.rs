@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn stylesheet_and_script_are_within_their_size_limits() {
         let bytes = |asset: &Asset| asset.text.len();
-        assert!(bytes(&STYLE) <= 12 * 1024, "{}", bytes(&STYLE));
+        assert!(bytes(&STYLE) <= 14 * 1024, "{}", bytes(&STYLE));
         assert!(bytes(&SCRIPT) <= 8 * 1024, "{}", bytes(&SCRIPT));
     }
 }

@@ -176,7 +176,7 @@ impl Pause {
     pub fn origin(&self) -> String {
         let why = self.reason.as_ref().map(|reason| format!(": {reason}"));
         printable(&format!(
-            "(set by {} at {}){}",
+            "(by {} since {}){}",
             self.by,
             utc(self.at),
             why.unwrap_or_default()
@@ -373,9 +373,9 @@ mod tests {
         assert_eq!(pauses.with(heal(None, 99), at(80)).operator_pause_count(), 2);
         let said: Vec<String> = pauses.lasting(at(1)).map(Pause::reported).collect();
         insta::assert_snapshot!(said.join("\n"), @"
-        Automatic syncs are paused until 1970-01-01T00:01:40Z (set by jim at 1970-01-01T00:00:00Z): a drill.
-        Self-healing of /a is paused until 1970-01-01T00:00:50Z (set by jim at 1970-01-01T00:00:00Z): a drill.
-        Self-healing is paused until 1970-01-01T00:01:10Z (set by jim at 1970-01-01T00:00:00Z): a drill.
+        Automatic syncs are paused until 1970-01-01T00:01:40Z (by jim since 1970-01-01T00:00:00Z): a drill.
+        Self-healing of /a is paused until 1970-01-01T00:00:50Z (by jim since 1970-01-01T00:00:00Z): a drill.
+        Self-healing is paused until 1970-01-01T00:01:10Z (by jim since 1970-01-01T00:00:00Z): a drill.
         ");
     }
 

@@ -195,20 +195,20 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
         "--reason",
         "a drill",
     ]);
-    assert_snapshot!(said, @"Automatic syncs are paused until TIME (set by MACHINE at TIME): a drill.");
+    assert_snapshot!(said, @"Automatic syncs are paused until TIME (by MACHINE since TIME): a drill.");
     fixture.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
     assert_eq!(version(&fixture), before);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Automatic syncs are paused until TIME (set by MACHINE at TIME): a drill.
+    Automatic syncs are paused until TIME (by MACHINE since TIME): a drill.
     state     paused
-    paused    automatic syncs until TIME (set by MACHINE at TIME): a drill; to lift it: `treekeeper resume --sync`
-    paused    self-healing of /a until TIME (set by MACHINE at TIME); to lift it: `treekeeper resume --heal /a`
+    paused    automatic syncs until TIME (by MACHINE since TIME): a drill; to lift it: `treekeeper resume --sync`
+    paused    self-healing of /a until TIME (by MACHINE since TIME); to lift it: `treekeeper resume --heal /a`
     next      end the pause of automatic syncs: `treekeeper resume --sync`
     more      1 other step; -v shows all
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
-    assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused. Ended: automatic syncs until TIME (set by MACHINE at TIME): a drill.");
+    assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused. Ended: automatic syncs until TIME (by MACHINE since TIME): a drill.");
     assert!(!fixture.printed(&["status"]).contains("daemons"));
     assert_snapshot!(fixture.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal

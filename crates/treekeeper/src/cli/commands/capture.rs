@@ -137,20 +137,11 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             let pending = client::edit(global, &service, job)?;
             Drift::measured_from(newest, &pending).ok_or_else(overtaken)?;
             let pending = pending.plan.unwrap_or_default();
-            let is_deployed = |path: &ZnodePath| {
-                !is_unmanaged
-                    && receipt
-                        .roots
-                        .keys()
-                        .any(|root| path.is_within(&ZnodePath::root().join(root)))
-            };
-            changes.extend(
-                pending
-                    .changes
-                    .iter()
-                    .filter(|change| !matches!(change, Change::Create { .. }) && !is_deployed(change.path()))
-                    .cloned(),
-            );
+            let mut deployed_roots = Vec::new();
+            if !is_unmanaged {
+                deployed_roots.extend(receipt.roots.keys().map(|root| ZnodePath::root().join(root)));
+            }
+            changes.extend(overwritten_outside(&pending.changes, &deployed_roots));
             is_new = pending.managed > 0;
             secret.clone_from(&pending.secret);
         }
@@ -169,13 +160,8 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
                 create_only.insert(change.path().to_string());
             }
         }
-        ignored.extend(
-            owned
-                .ignored
-                .iter()
-                .filter(|it| it.is_within(path))
-                .map(ZnodePath::to_string),
-        );
+        let within_path = owned.ignored.iter().filter(|it| it.is_within(path));
+        ignored.extend(within_path.map(ZnodePath::to_string));
     }
 
     // A plan lacks the data of the znodes that it would delete, so read them now.
@@ -193,12 +179,15 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         settings.read_limits(),
         compared,
     );
-    let writing = options.writing();
-    // Where the working copy and the live tree conflict, the working copy wins unless `--take-live` is set.
-    let winner = options.winner();
     // A signal ends the process at once, until the capture calls `end_work` before it writes files.
     signals::begin_computing();
-    match checkout.capture(&drift, &secret, writing, winner, signals::end_work)? {
+    match checkout.capture(
+        &drift,
+        &secret,
+        options.writing(),
+        options.winner(),
+        signals::end_work,
+    )? {
         Ok(mut report) => {
             report.create_only = Vec::from_iter(create_only);
             report.ignored = Vec::from_iter(ignored);
@@ -206,6 +195,15 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         }
         Err(found) => print_invalid(global, &found, settings.secret_names()),
     }
+}
+
+/// Returns the changes that would overwrite or delete znodes outside these roots.
+fn overwritten_outside<'a>(changes: &'a [Change], roots: &'a [ZnodePath]) -> impl Iterator<Item = Change> {
+    let is_outside = |change: &&Change| !roots.iter().any(|root| change.path().is_within(root));
+    let overwriting = changes
+        .iter()
+        .filter(|change| !matches!(change, Change::Create { .. }));
+    overwriting.filter(is_outside).cloned()
 }
 
 fn overtaken() -> Problem {

@@ -28,17 +28,18 @@ pub fn subject(top: &Path, commit: &Revision) -> Option<String> {
     subject.ok().map(|subject| escape(&subject))
 }
 
-/// Makes a partial clone fetch the files in which a commit differs from its checkout.
+/// Makes a partial clone fetch the files of a commit, also those outside a sparse checkout.
 ///
 /// # Errors
 /// A failure of git.
 pub fn fetch_files(top: &Path, commit: &Revision) -> Result<(), WorktreeError> {
     if is_partial_clone(top) {
+        let empty_tree = run(git(top).args(["hash-object", "-t", "tree", "--stdin"]))?;
         run(git(top).args([
             "diff",
             "--shortstat",
             "--no-ext-diff",
-            "HEAD",
+            &empty_tree,
             commit.as_str(),
             "--",
         ]))?;

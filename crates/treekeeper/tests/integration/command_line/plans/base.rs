@@ -302,3 +302,18 @@ fn markdown_has_a_finding_before_its_entry() {
         );
     }
 }
+
+#[test]
+fn sparse_partial_clone_can_be_reviewed() {
+    let request = PullRequest::new(
+        &[("shop.zk", SHOP), ("app/main.rb", "1")],
+        &[("shop.zk", "/shop\n"), ("app/main.rb", "1")],
+    );
+    let repository = &request.fixture.repository;
+    request.checkout("whole", "--quiet");
+    let job = repository.place("sparse");
+    let url = format!("file://{}", repository.url());
+    let clone = ["clone", "--sparse", "--filter=blob:none", "--branch", "change"];
+    repository.git(&[&clone[..], &[&url, job.to_str().unwrap()]].concat());
+    request.plan_in(&job, "--base main --exit-code").expect(2);
+}

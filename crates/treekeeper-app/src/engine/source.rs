@@ -159,6 +159,14 @@ impl RepositorySource {
         })
     }
 
+    /// Returns the directories of a fetched commit that have our files, except the configured ones.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be opened.
+    pub fn other_tree_directories(&mut self, revision: &Revision) -> Result<Vec<String>, Failure> {
+        Ok(self.mirror()?.other_tree_directories(revision))
+    }
+
     /// Returns the tip of the branch at the last fetch.
     pub fn last_fetched_tip(&self) -> Option<Revision> {
         Mirror::open(self.options.clone().quick())

@@ -10,7 +10,7 @@ use treekeeper_core::report::ending::Ending;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::{DesiredTree, Intent, Revision, printable};
+use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Revision, listed, printable};
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
 use treekeeper_sync::snapshot::Snapshot;
 
@@ -26,6 +26,9 @@ use crate::inspect::places::SourceLines;
 use crate::problem::Problem;
 use crate::settings::Settings;
 use crate::zk::SessionOptions;
+
+const OWN_BASE: &str = "the commit is its own merge base, so nothing was compared; name the change with --revision, \
+                        or use --worktree for uncommitted edits";
 
 /// The files of a base.
 enum BaseFiles {
@@ -51,6 +54,10 @@ impl ClusterService {
         // The copy of the base is the root commit.
         let (head, base) = source.fetch(&KnownCommits::default())?;
         let files = read(&mut source, &base, settings)?;
+        let moved_from = match files {
+            BaseFiles::Absent => source.other_tree_directories(&base)?,
+            _ => Vec::new(),
+        };
         let snapshot = match &files {
             BaseFiles::Valid(files) => {
                 let state = ClusterState {
@@ -87,6 +94,15 @@ impl ClusterService {
                 }
             }
             _ => {}
+        }
+        if commits.is_own_base() {
+            receipt.warnings.push(OWN_BASE.to_owned());
+        }
+        if !moved_from.is_empty() {
+            receipt.warnings.push(format!(
+                "every znode counts as new, because the base lacks this path; it has files in {}",
+                printable(&listed(&moved_from, NAMED_MAX))
+            ));
         }
         commits.rename(&mut receipt);
         receipt.requested.overrides = preview.overrides.clone();

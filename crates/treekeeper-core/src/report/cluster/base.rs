@@ -38,6 +38,11 @@ impl BaseReport {
 }
 
 impl ReviewedCommits {
+    /// Returns whether a commit is compared with itself.
+    pub fn is_own_base(&self) -> bool {
+        self.head == self.base.commit && self.directory.is_none()
+    }
+
     /// Replaces the copies in a receipt by the commits that they stand for.
     pub fn rename(&self, receipt: &mut Receipt) {
         receipt.revision = Some(self.head.clone());

@@ -317,3 +317,16 @@ fn sparse_partial_clone_can_be_reviewed() {
     repository.git(&[&clone[..], &[&url, job.to_str().unwrap()]].concat());
     request.plan_in(&job, "--base main --exit-code").expect(2);
 }
+
+#[test]
+fn review_that_compares_nothing_says_why() {
+    let moved = PullRequest::new(&[("old/shop.zk", SHOP)], &[("new/shop.zk", SHOP)]);
+    assert!(moved.printed("--path new", 0).contains("it has files in old"));
+    let request = more_threads();
+    assert!(
+        request
+            .printed("--revision main", 0)
+            .contains("its own merge base")
+    );
+    assert!(!request.printed("", 0).contains("warning"));
+}

@@ -1,5 +1,6 @@
 //! Lets a plan use the commits of a pull request in place of the repository: its head, and its merge base.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::report::base::{BaseReport, ReviewedCommits};
@@ -95,6 +96,7 @@ impl Review {
                 subject: local_commits::subject(&top, &merge_base),
                 commit: merge_base,
                 fault: None,
+                encrypted_changes: BTreeSet::new(),
             },
             subject: local_commits::subject(&top, &head),
             head,

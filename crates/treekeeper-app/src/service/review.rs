@@ -84,17 +84,23 @@ impl ClusterService {
             BaseFiles::Absent => (None, None),
             BaseFiles::Invalid(fault) => (None, Some(fault)),
         };
+        let mut encrypted_changes = BTreeSet::new();
         match (&fault, &receipt.plan) {
             (Some(fault), Some(_)) => receipt = without_plan(receipt, fault),
             (None, Some(plan)) if !plan.secret.is_empty() => {
                 if let BaseFiles::Valid(new) = read(&mut source, &head, settings)? {
-                    receipt
-                        .warnings
-                        .extend(encrypted_changes(old.as_deref(), &new.desired));
+                    encrypted_changes = differing_encrypted_files(old.as_deref(), &new.desired);
                 }
             }
             _ => {}
         }
+        receipt.warnings.extend(encrypted_changes.iter().map(|file| {
+            format!(
+                "encrypted, not compared: {} differs from the base [{}]",
+                printable(file),
+                Code::NOT_COMPARED
+            )
+        }));
         if commits.is_own_base() {
             receipt.warnings.push(OWN_BASE.to_owned());
         }
@@ -111,6 +117,7 @@ impl ClusterService {
         plan.is_checked = preview.check;
         plan.base = Some(BaseReport {
             fault,
+            encrypted_changes,
             ..commits.base.clone()
         });
         if let Some(directory) = &commits.directory {
@@ -157,21 +164,13 @@ fn without_plan(planned: Receipt, fault: &str) -> Receipt {
     }
 }
 
-/// Returns a warning for each encrypted file that was added, changed or removed.
-fn encrypted_changes(old: Option<&DesiredTree>, new: &DesiredTree) -> Vec<String> {
+/// Returns the encrypted files that were added, changed or removed.
+fn differing_encrypted_files(old: Option<&DesiredTree>, new: &DesiredTree) -> BTreeSet<String> {
     let none = BTreeMap::new();
     let (old, new) = (old.map_or(&none, |old| &old.encrypted), &*new.encrypted);
     let differing = old
         .iter()
         .chain(new)
         .filter(|(path, _)| old.get(path) != new.get(path));
-    let files: BTreeSet<&str> = differing.map(|(_, encrypted)| encrypted.file.as_str()).collect();
-    let warning = |file| {
-        format!(
-            "encrypted, not compared: {} differs from the base [{}]",
-            printable(file),
-            Code::NOT_COMPARED
-        )
-    };
-    files.into_iter().map(warning).collect()
+    differing.map(|(_, encrypted)| encrypted.file.clone()).collect()
 }

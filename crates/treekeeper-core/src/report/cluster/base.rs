@@ -1,5 +1,7 @@
 //! The description of the merge base that a plan was made against, in place of a cluster.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::Revision;
@@ -15,6 +17,9 @@ pub struct BaseReport {
     /// Why its files are invalid, so that there is no plan.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
+    /// The encrypted files that the commit adds, changes or removes.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub encrypted_changes: BTreeSet<String>,
 }
 
 /// The commits of a pull request.
@@ -31,6 +36,11 @@ pub struct ReviewedCommits {
 }
 
 impl BaseReport {
+    /// Returns whether the commit differs in a way that the plan cannot show.
+    pub fn has_unplanned_changes(&self) -> bool {
+        self.fault.is_some() || !self.encrypted_changes.is_empty()
+    }
+
     /// Returns the short id with the subject; safe to print.
     pub fn name(&self) -> String {
         named_commit(self.commit.as_str(), self.subject.as_deref())

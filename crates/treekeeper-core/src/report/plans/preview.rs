@@ -7,6 +7,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
 use crate::outcome::exit::Exit;
+use crate::report::base::BaseReport;
 use crate::report::follow_up::manual_reloads;
 use crate::report::{Line, check, ending, summary};
 
@@ -152,7 +153,7 @@ impl MaskedPlan {
         let differs = if is_drift {
             self.plan.has_differences()
         } else {
-            !self.plan.is_empty() || self.base.as_ref().is_some_and(|base| base.fault.is_some())
+            !self.plan.is_empty() || self.base.as_ref().is_some_and(BaseReport::has_unplanned_changes)
         };
         match Exit::of_receipt(receipt) {
             Exit::Done

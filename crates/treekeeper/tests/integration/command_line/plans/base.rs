@@ -330,3 +330,20 @@ fn review_that_compares_nothing_says_why() {
     );
     assert!(!request.printed("", 0).contains("warning"));
 }
+
+#[test]
+fn changed_encrypted_file_is_a_difference() {
+    let settings = "[[mount]]\nat = '/keys'\nfrom = 'keys'\nlayout = 'files'\n\
+                    [[encrypted]]\nfiles = ['keys/*']\nwith = 'age'\n";
+    let files = |data, readme| {
+        [
+            ("treekeeper.toml", settings),
+            ("keys/db", data),
+            ("README", readme),
+        ]
+    };
+    for (data, status) in [("1", 0), ("2", 2)] {
+        let request = PullRequest::new(&files("1", "old"), &files(data, "new"));
+        request.plan("--exit-code").expect(status);
+    }
+}

@@ -104,6 +104,21 @@ pub(super) fn of_rule(
     errors.take(VIOLATIONS_MAX).map(finding).collect()
 }
 
+/// Returns the syntax error of a file that an XML document reads as an entity.
+pub(super) fn of_entity(
+    path: &ZnodePath,
+    data: &SharedBytes,
+    rule: &Rule,
+    secrets: &SecretNames,
+) -> Option<Finding> {
+    let document = Document::new(data, Format::Xml);
+    let error = document.check_entity().err()?;
+    Some(Finding {
+        rule: Some(rule.declared.clone()),
+        ..Finding::of_syntax(Code::BAD_CONTENT, path, data, &document, error, secrets)
+    })
+}
+
 /// Returns the finding about decrypted data that are not in the format of a rule.
 pub(super) fn of_decrypted(
     path: &ZnodePath,

@@ -33,7 +33,6 @@ use treekeeper_model::{
 };
 
 use self::content::Inspector;
-use crate::document::Document;
 use crate::document::Format;
 use crate::treefile::{Diagnostic, Label};
 
@@ -200,11 +199,8 @@ impl Checks {
 
         // A file that another one reads as an entity needs no root element.
         let entity_files = LazyCell::new(|| content::entity_files(desired));
-        let is_entity = |rule: &Rule, path: &ZnodePath, data: &[u8]| {
-            let document = || Document::new(data, Format::Xml);
-            rule.format == Format::Xml
-                && document().check_entity().is_ok()
-                && entity_files.contains(path.as_str())
+        let is_entity = |rule: &Rule, path: &ZnodePath| {
+            rule.format == Format::Xml && entity_files.contains(path.as_str())
         };
 
         let mut found = Vec::new();
@@ -212,15 +208,21 @@ impl Checks {
             for id in rule.znodes(desired, changed.as_deref()) {
                 let path = desired.tree.path(id);
                 let data = &desired.tree.content(id).data;
-                let violations = match desired.encrypted.get(&path) {
+                let encrypted = desired.encrypted.get(&path);
+                let mut violations = match encrypted {
                     _ if found.len() >= FINDINGS_MAX => break,
                     // No schema applies: its verdicts would let a committer search for the secret.
                     Some(encrypted) => Vec::from_iter(finding::of_decrypted(&path, data, rule, encrypted)),
                     None => finding::of_rule(&path, data, rule, validator.as_deref(), secrets),
                 };
-                if !violations.is_empty() && !is_entity(rule, &path, data) {
-                    found.extend(violations);
+                if !violations.is_empty() && is_entity(rule, &path) {
+                    match finding::of_entity(&path, data, rule, secrets) {
+                        Some(finding) if encrypted.is_none() => violations = vec![finding],
+                        Some(_) => {}
+                        None => violations.clear(),
+                    }
                 }
+                found.extend(violations);
             }
         }
 

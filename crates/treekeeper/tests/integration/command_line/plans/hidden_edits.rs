@@ -93,7 +93,7 @@ fn xml_rule_of_the_example_accepts_entity_files() {
     for (config, extra, status) in [
         (declaring, "<a/>\n<b/>\n", 0),
         (declaring, "<!-- nothing -->", 0),
-        (declaring, "<a/><b>", 1),
+        (declaring, "<a/>\n<b/>\n<c></d>\n", 1),
         ("<config/>", "<a/>\n<b/>\n", 1),
     ] {
         let fixture = Fixture::new();
@@ -102,6 +102,11 @@ fn xml_rule_of_the_example_accepts_entity_files() {
             ("configsets/shop/solrconfig.xml", config),
             ("configsets/shop/solrconfig_extra.xml", extra),
         ]);
-        fixture.run("plan").expect(status);
+        let errors = fixture.run("plan").expect(status).stderr;
+        assert_eq!(
+            errors.contains("extra.xml:3:"),
+            extra.contains("</d>"),
+            "{errors}"
+        );
     }
 }

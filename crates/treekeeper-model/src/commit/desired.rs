@@ -86,8 +86,8 @@ pub struct MountedDirectory {
     pub stems: BTreeSet<String>,
     /// The stems of the files directly in it that are not mounted.
     pub skipped: BTreeSet<String>,
-    /// The paths of such files in subdirectories, by their stems.
-    pub skipped_below: BTreeMap<String, BTreeSet<String>>,
+    /// The paths of all skipped files, by each stem that they may have had before a move or a rename.
+    pub namesakes: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl DesiredTree {
@@ -188,10 +188,10 @@ impl DesiredTree {
         let mut holders = earlier
             .directories_above(root)
             .filter(|it| it.stems.contains(root.name()));
-        // A namesake that a subdirectory had before is another file.
-        let namesakes = earlier.skipped_below(root);
+        // A namesake that was skipped before is another file.
+        let older = earlier.namesakes(root);
         !self.has_stem(root)
-            && self.skipped_below(root).is_subset(&namesakes)
+            && self.namesakes(root).is_subset(&older)
             && earlier.is_file_of_directory(root)
             && holders.all(|old| old.trims && is_kept(old))
     }
@@ -200,7 +200,7 @@ impl DesiredTree {
     pub fn lacks_file(&self, root: &ZnodePath) -> bool {
         self.directories_above(root).next().is_some()
             && !self.has_stem(root)
-            && self.skipped_below(root).is_empty()
+            && self.namesakes(root).is_empty()
     }
 
     /// Returns whether a directory mounts a file at a znode, or skips one that lies directly in it.
@@ -210,11 +210,11 @@ impl DesiredTree {
             .any(|it| it.stems.contains(stem) || it.skipped.contains(stem))
     }
 
-    /// Returns the skipped files in subdirectories that have the name of a znode.
-    fn skipped_below(&self, root: &ZnodePath) -> BTreeSet<&String> {
+    /// Returns the skipped files that are named after a znode.
+    fn namesakes(&self, root: &ZnodePath) -> BTreeSet<&String> {
         let paths = self
             .directories_above(root)
-            .filter_map(|it| it.skipped_below.get(root.name()));
+            .filter_map(|it| it.namesakes.get(root.name()));
         paths.flatten().collect()
     }
 

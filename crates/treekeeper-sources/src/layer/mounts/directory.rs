@@ -58,7 +58,7 @@ pub fn expand(
         let DirectoryFiles {
             files,
             skipped,
-            skipped_below,
+            namesakes,
         } = files_of(declaration, listed, encrypted, &named, &mut errors);
         mounts.extend(
             files
@@ -71,7 +71,7 @@ pub fn expand(
             trims: declaration.mount.trim,
             stems: files.into_keys().collect(),
             skipped,
-            skipped_below,
+            namesakes,
         };
         directories.push((declaration, listed, directory));
     }
@@ -105,7 +105,7 @@ pub fn expand(
 }
 
 /// Returns the stem of a file name that has the extension of a known format, even before further extensions.
-fn apparent_stem(name: &str) -> Option<&str> {
+pub(super) fn apparent_stem(name: &str) -> Option<&str> {
     let mut rest = name;
     loop {
         if let Some(stem) = stem(rest) {
@@ -115,13 +115,19 @@ fn apparent_stem(name: &str) -> Option<&str> {
     }
 }
 
+/// Returns a skipped file's name, and each part of it before a dot.
+fn possible_stems(path: &str) -> impl Iterator<Item = &str> {
+    let name = path.rsplit('/').next().unwrap_or(path).trim_start_matches('.');
+    name.match_indices('.').map(|(end, _)| &name[..end]).chain([name])
+}
+
 /// The files of a directory; see [`MountedDirectory`] for the skipped ones.
 #[derive(Default)]
 struct DirectoryFiles {
     /// The paths of the mounted files, by stem.
     files: BTreeMap<String, String>,
     skipped: BTreeSet<String>,
-    skipped_below: BTreeMap<String, BTreeSet<String>>,
+    namesakes: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// Sorts the files of a directory into the mounted and the skipped ones.
@@ -147,11 +153,15 @@ fn files_of(
             && !is_of_others(&name)
             && !directories.any(is_of_others);
         let Some(stem) = stem(plain).filter(|_| is_taken) else {
-            match apparent_stem(plain).map(str::to_owned) {
-                Some(stem) if name.contains('/') => {
-                    found.skipped_below.entry(stem).or_default().insert(file);
-                }
-                stem => found.skipped.extend(stem),
+            if !name.contains('/') {
+                found.skipped.extend(apparent_stem(plain).map(str::to_owned));
+            }
+            for stem in possible_stems(&name) {
+                found
+                    .namesakes
+                    .entry(stem.to_owned())
+                    .or_default()
+                    .insert(file.clone());
             }
             continue;
         };

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use treekeeper_model::{Layout, Mount, NAMED_DETAILED_MAX, listed, printable};
 
-use super::directory::{Skip, skip};
+use super::directory::{Skip, apparent_stem, skip};
 use super::is_own_name;
 
 /// The treatment of a file by the mounts at and above it.
@@ -16,6 +16,8 @@ enum Coverage {
     Ignored,
     /// A `leaves` directory skips it.
     Skipped,
+    /// A `leaves` directory skips it, and its name has no known extension.
+    Misnamed,
     /// A `leaves` directory would mount it if it were recursive.
     InSubdirectory,
     /// It is deployed, or left out on purpose.
@@ -34,15 +36,13 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
     let kinds: BTreeSet<_> = by_source.keys().filter_map(|file| kind(file)).collect();
 
     let mut found = Vec::new();
-    let mut advice = "add a [[mount]] for the files that you want to sync";
+    let mut worst = Coverage::Outside;
     for file in files.map(Path::new) {
         let coverage = coverage(file, &by_source);
         if coverage == Coverage::Covered {
             continue;
         }
-        if coverage == Coverage::InSubdirectory {
-            advice = "to sync the files in subdirectories, set `recursive = true` in the [[mount]]";
-        }
+        worst = worst.max(coverage);
         if coverage >= Coverage::Skipped || kind(file).is_some_and(|kind| kinds.contains(&kind)) {
             found.push(file.to_string_lossy());
         } else if coverage == Coverage::Outside
@@ -53,6 +53,15 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
             found.push(directory.to_string_lossy());
         }
     }
+    let advice = match worst {
+        Coverage::InSubdirectory => {
+            "to sync the files in subdirectories, set `recursive = true` in the [[mount]]"
+        }
+        Coverage::Misnamed => {
+            "add a [[mount]] for the files that you want to sync, or correct their extension"
+        }
+        _ => "add a [[mount]] for the files that you want to sync",
+    };
     (!found.is_empty()).then(|| {
         format!(
             "no mount covers {}; {advice}",
@@ -84,6 +93,7 @@ fn coverage_by(mount: &Mount, file: &str) -> Coverage {
         (Layout::Leaves, Some(Skip::Hidden)) => Coverage::Outside,
         (Layout::Leaves, Some(Skip::Subdirectory)) => Coverage::InSubdirectory,
         (Layout::Leaves, Some(Skip::Extension)) if is_readme(name) || is_own_name(name) => Coverage::Outside,
+        (Layout::Leaves, Some(Skip::Extension)) if apparent_stem(name).is_none() => Coverage::Misnamed,
         (Layout::Leaves, Some(Skip::Extension) | None) => Coverage::Skipped,
     }
 }

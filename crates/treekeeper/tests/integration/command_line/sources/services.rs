@@ -393,3 +393,14 @@ fn added_service_gets_the_settings_of_a_lower_layer_and_the_advice_to_encrypt() 
         assert!(written.contains(line), "{written}");
     }
 }
+
+#[test]
+fn file_that_gets_a_skipped_name_keeps_its_znodes() {
+    let notes = ("spring/shop.md", "");
+    for name in ["spring/fax.ylm", "spring/fax", "spring/.fax.yml"] {
+        let fixture = synced("", &[SHOP, FAX, notes, ("spring/crm.yml", "")]);
+        push(&fixture, "", &[(name, FAX.1), notes, ("spring/crm.yml", "")]);
+        fixture.run("sync").expect(0);
+        assert_eq!(services(&fixture), "crm fax", "{name}");
+    }
+}

@@ -59,6 +59,9 @@ impl TreeFiles {
                 let common_root = common(paths);
                 // Ask git which files it ignores or filters, so that they are validated as committed.
                 read.committed = Committed::of(&common_root);
+                // Git lists a deleted file until the deletion is staged.
+                let exists = |file: &String| common_root.join(file).symlink_metadata().is_ok();
+                read.committed.files.retain(exists);
                 for directory in paths {
                     let layer_directory = directory.strip_prefix(&common_root).unwrap_or(Path::new(""));
                     read.add_directory(directory, &layer_directory.to_string_lossy())?;

@@ -404,3 +404,11 @@ fn file_that_gets_a_skipped_name_keeps_its_znodes() {
         assert_eq!(services(&fixture), "crm fax", "{name}");
     }
 }
+
+#[test]
+fn validate_does_not_name_a_deleted_file() {
+    let fixture = Fixture::new();
+    push(&fixture, "", &[SHOP, FAX]);
+    std::fs::remove_file(fixture.repository.path().join(FAX.0)).unwrap();
+    assert!(!said(&fixture, "validate .", 0).contains("fax"));
+}

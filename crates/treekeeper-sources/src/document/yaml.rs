@@ -90,8 +90,10 @@ fn help_for(message: &str, text: &str, at: usize) -> Option<&'static str> {
     let lacks_colon =
         previous.is_some_and(|line| !(line.contains(": ") || line.ends_with(':') || line.starts_with('-')));
 
-    if is_tabbed || message.split(' ').any(|word| matches!(word, "tab" | "tabs")) {
+    if is_tabbed {
         Some("indent with spaces instead of tabs")
+    } else if message.split(' ').any(|word| matches!(word, "tab" | "tabs")) {
+        Some("indent with spaces instead of tabs; check the next line too")
     } else if message.starts_with("simple key") || (message.starts_with("mapping values") && lacks_colon) {
         Some("put a colon and a space after each key; check the previous line too")
     } else if message == "invalid indentation in quoted scalar" {

@@ -128,6 +128,14 @@ impl Target {
         }
     }
 
+    /// Returns a warning for each new file that a sync would try to decrypt.
+    pub fn encryption_warnings(&self, repository: &Repository) -> Vec<String> {
+        let files = repository.files.iter();
+        files
+            .filter_map(|(name, _)| self.existing.as_ref()?.encryption_warning(name))
+            .collect()
+    }
+
     /// Writes the files of the subtrees at `roots`, creates a git repository unless the directory is in one, and
     /// stages the files. Returns warnings.
     ///
@@ -143,15 +151,7 @@ impl Target {
         let file = RepositoryFile::read(directory)?;
         let start = if self.existing.is_some() { "" } else { NEW_SETTINGS };
         let settings = file.extended(start, &repository.settings)?;
-        let (own, mut warnings) = self.own_files(repository);
-        if let Some(existing) = &self.existing {
-            warnings.extend(
-                repository
-                    .files
-                    .iter()
-                    .filter_map(|(name, _)| existing.encryption_warning(name)),
-            );
-        }
+        let (own, warnings) = self.own_files(repository);
 
         let mut new_files = NewFiles::default();
         new_files.add(&file.path);

@@ -94,8 +94,13 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         warnings = adoption_warnings(&settings, &target, &mut found);
         let repository = repository(&found.roots, &target.destination);
         places.clone_from(&repository.places);
+        let unencrypted = target.encryption_warnings(&repository);
         warnings.extend(write(global, Arc::clone(&target), repository, &found.roots)?);
-        next = commands.to_first_sync(&settings, added.as_ref());
+        if !unencrypted.is_empty() {
+            next.push("# first encrypt the new files, as the warnings say".to_owned());
+        }
+        next.extend(commands.to_first_sync(&settings, added.as_ref()));
+        warnings.extend(unencrypted);
     } else if !global.quiet {
         say::say("Nothing was adopted, and no file was written.");
     }

@@ -460,8 +460,8 @@ mod tests {
         `from` must name a directory or a file
         "!b" in `ignore`: unsupported .gitignore syntax; use only names, * and **
         "b**" in `ignore`: ** must be a whole segment, as in /roles/**
-        `separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
-        `separator` and `profiles` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
+        `separator`, `profiles` and `recursive` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
+        `separator`, `profiles` and `recursive` apply only to layout `leaves`; `subdirectory` and `directory_files` apply only to layout `files`
         "a,b" in `profiles` is not a single profile name
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {

@@ -356,6 +356,7 @@ fn plan_and_sync_report_who_can_read_new_znodes() {
     assert_snapshot!(fixture.words(&planned.stderr), @r#"
     Plan for commit <next short> "Edit" (branch main):
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     let json = fixture.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");

@@ -63,6 +63,7 @@ fn report_mode_shows_acl_differences_without_applying_them() {
         + digest:solr:r
     Nothing to change. 1 ACL differs from its rule.
     Plan for commit <second short> "Edit" (branch main):
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     let json = fixture.treekeeper.stdout(&["plan", "--json"]);
     assert!(json.contains(r#""enforced":false"#), "{json}");
@@ -113,6 +114,7 @@ fn enforce_mode_sets_acls_and_restore_reverts_them() {
     Plan: 0 to create, 1 to change, 0 to delete, 2 ACLs to set.
     Plan for commit <second short> "Edit" (branch main):
     note: 2 znodes would be backed up first, to preserve the old ACLs
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     assert_snapshot!(fixture.transcript("sync", 0), @r#"
     INFO VCS Version: <second>

@@ -82,7 +82,7 @@ fn capture_writes_drift_to_the_defining_layer() {
     created /crm/new (envs/prod/crm.zk)
     deleted /crm/old (base/crm.zk)
     Captured 2 znodes in 2 files.
-    hint: review the changes with `git status` and `git diff`, then commit and push them
+    hint: review the changes with `git status` and `git diff`, then commit and push them; `treekeeper status --fetch` has the next step
     ");
     assert_snapshot!(fixture.both(&run(&fixture, "envs/prod", &["capture"], 0)), @"
     created /config/shop/password (envs/prod/shop.yaml)
@@ -98,7 +98,7 @@ fn capture_writes_drift_to_the_defining_layer() {
     deleted /crm/old (already in the working copy)
     Captured 11 znodes in 7 files.
     warning: envs/prod/shop.yaml may contain a secret; check the file before you commit it
-    hint: review the changes with `git status` and `git diff`, then commit and push them
+    hint: review the changes with `git status` and `git diff`, then commit and push them; `treekeeper status --fetch` has the next step
     ");
     assert_eq!(fixture.freeze(), live, "capture only reads ZooKeeper");
     assert_eq!(fs::metadata(&schema).unwrap().permissions().mode() & 0o777, 0o640);

@@ -93,6 +93,7 @@ fn sync_without_tree_files_fails() {
     assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass the directory that contains the tree files with `--path`; tree file names must end in lowercase `.zk` or `.zkx`
+    hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     ");
     // Where an earlier commit had some, they were lost.
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);

@@ -216,7 +216,20 @@ fn encrypted_files_that_differ_are_named_and_never_decrypted() {
         "[decrypt.age]\nrun = ['touch', {ran:?}]\npaths = ['/keys/**']\n"
     ));
 
-    assert_snapshot!(request.printed("", 0), @"");
+    assert_snapshot!(request.printed("", 0), @r#"
+    + /keys/added
+          (decrypted data, not shown)
+    - /keys/removed
+    ? /keys/added: encrypted, not compared
+    ? /keys/changed: encrypted, not compared
+    ? /keys/same: encrypted, not compared
+    Plan: 1 to create, 0 to change, 1 to delete (1 transaction, N bytes).
+    Planned against the merge base <base short> "Edit"; the cluster was not read.
+    Plan for commit <head short> "Edit":
+    warning: encrypted, not compared: keys/added differs from the base [TK1362]
+    warning: encrypted, not compared: keys/changed differs from the base [TK1362]
+    warning: encrypted, not compared: keys/removed differs from the base [TK1362]
+    "#);
     assert!(!ran.exists());
 }
 
@@ -246,7 +259,19 @@ fn retyped(more: &str) -> PullRequest {
 fn check_refuses_a_schema_that_an_index_could_not_take() {
     let request = retyped("");
     assert!(request.printed("", 0).contains("price: pint -> string"));
-    assert_snapshot!(request.fixture.words(&request.plan("--check").expect(3).stderr), @"");
+    assert_snapshot!(request.fixture.words(&request.plan("--check").expect(3).stderr), @r#"
+    Planned against the merge base <base short> "Edit"; the cluster was not read.
+    Plan for commit <head short> "Edit":
+    A sync would be blocked now:
+      - [TK1031] price: pint -> string. If a collection of shop holds this field, Solr would refuse new documents and fail queries on it.
+    If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):
+      [[allow]]
+      reindex = "shop"
+      reason = "say why"
+    hint: commit the schema as a new configset, index into a new collection, and switch an alias to it
+    hint: or revert the schema change in git
+    hint: otherwise, the sync after the merge requires `--allow-reindex shop`, which changes the schema in place (then delete all documents, reload the collection, and reindex)
+    "#);
 }
 
 #[test]

@@ -53,6 +53,7 @@ fn server_check_accepts_a_valid_plan_without_writing() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <second short> "Edit" (branch main):
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     assert_snapshot!(asked(&fixture, &["sync", "--dry-run", "--check"], 0), @"
     ~ /a
@@ -96,6 +97,7 @@ fn server_check_works_before_the_first_sync() {
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     The server would accept the plan: 1 transaction, 7 operations.
     Plan for commit <first short> "Edit" (branch main):
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     allow(&fixture, "/", Permissions::READ);
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 1), @r#"
@@ -231,6 +233,7 @@ fn server_check_of_a_batched_plan_reports_partly_checked_operations() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept the plan: 4 transactions, 6 operations; only the ACLs were checked for 1 more change, which depends on an earlier transaction.
     Plan for commit <second short> "Edit" (branch main):
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     allow(
         &fixture,

@@ -74,6 +74,7 @@ fn demo_output_matches_snapshot() {
              (1 unchanged)
        - /shop/preview
        Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 104 bytes).
+       hint: if the plan is as intended, deploy it: `treekeeper sync`
        $ treekeeper sync
        ...
        Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Four workers, no preview").
@@ -218,7 +219,7 @@ fn demo_output_matches_snapshot() {
        Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Keep the hotfix").
        $ treekeeper resume --heal
        Self-healing is no longer paused. Ended: self-healing of
-           /configs/shop/stopwords.txt until TIME by MACHINE since TIME: restored from backup 12.
+           /configs/shop/stopwords.txt until TIME (by MACHINE since TIME): restored from backup 12.
        # both hosts deploy the change
 
     10. A daemon automates syncs
@@ -258,11 +259,12 @@ fn demo_output_matches_snapshot() {
        TIME [prod-2] eda45e350bd4 has passed.
        $ treekeeper fleet
        dev: Up to date at eda45e350bd4.
-         dev-1   ok           eda45e350bd4  synced       healthy
+         CLUSTER  STATE        COMMIT        SYNC         HEALTH
+         dev-1    ok           eda45e350bd4  synced       healthy
        
        prod: Up to date at eda45e350bd4.
-         prod-1  ok           eda45e350bd4  synced       healthy
-         prod-2  ok           eda45e350bd4  synced       healthy
+         prod-1   ok           eda45e350bd4  synced       healthy
+         prod-2   ok           eda45e350bd4  synced       healthy
        
        eda45e350bd4 "Eight workers"
 

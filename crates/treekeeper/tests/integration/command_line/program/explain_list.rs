@@ -67,6 +67,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK0586  contradictory-configset  a Solr configset contradicts itself
     TK0587  misplaced-config         solrconfig.xml is not at the top of its configset
     TK0588  missing-configset        a collection needs files that the repository lacks
+    TK0589  converted-schema         Solr will convert schema.xml, and then ignore it
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)
@@ -164,6 +165,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1362  not-compared             an encrypted file was not decrypted
     TK1363  spring-key               a key does not work for Spring in ZooKeeper
     TK1364  dubbo-rule               Dubbo ignores a rule
+    TK1365  misleading-name          a file's name selects an unexpected znode
     TK1370  no-profiles              a document requires a profile, but the mount has no `profiles`
     TK1371  alias-expansion          YAML aliases are recursive or expand too far
     TK1380  bad-content              a znode is not in the format that a validation rule requires

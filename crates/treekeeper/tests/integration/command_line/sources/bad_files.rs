@@ -394,7 +394,7 @@ fn force_does_not_bypass_file_errors() {
     error: found 1 error in the files; nothing was written
     ");
     let planned = fixture.treekeeper.run(&["plan"]).expect(1);
-    assert_snapshot!(fixture.both(&planned), @r"
+    assert_snapshot!(fixture.both(&planned), @"
     error[TK0101]: expected a znode, a property or a link
      --> a.zk:1:1
       |
@@ -403,6 +403,7 @@ fn force_does_not_bypass_file_errors() {
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
     error: found 1 error in the files; nothing was written
+    hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     ");
     let dry = fixture.treekeeper.run(&["sync", "--dry-run"]).expect(1);
     assert_snapshot!(fixture.both(&dry), @r"

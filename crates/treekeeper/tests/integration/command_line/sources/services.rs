@@ -304,7 +304,7 @@ fn keys_that_a_service_now_wins_are_named_without_values() {
 
     let output = validated("", &files("spring/application-prod.yml"), 0);
     let warnings = Vec::from_iter(output.lines().filter(|line| line.starts_with("warning")));
-    insta::assert_snapshot!(warnings.join("\n"), @"");
+    insta::assert_snapshot!(warnings.join("\n"), @"warning[TK1363]: spring/shop.yml overrides hosts (application-prod), pool.maxSize (application-prod), which a Config Server would take from the shared file");
     assert!(!output.contains("71") && !output.contains("81"), "{output}");
 
     let encrypted = "[[encrypted]]\nfiles = ['shop.yml']\nwith = 'sops'\n";

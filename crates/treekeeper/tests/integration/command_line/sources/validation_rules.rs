@@ -141,6 +141,7 @@ fn rules_validate_the_merged_layers() {
        |          --------------------- required by this rule
 
     error: found 3 errors in the files; nothing was written
+    hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     "#);
 }
 
@@ -181,6 +182,7 @@ fn schema_is_read_from_anywhere_in_the_commit_and_changes_take_effect() {
       = help: commit the schema and every file that it refers to; remote schemas are not fetched
 
     error: found 1 error in the files; nothing was written
+    hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     "#);
     assert!(validate(&fixture, &["trees"], 1).contains("TK1382"));
     commit("linked", r#"{"$ref": "link/outside.json"}"#);
@@ -216,6 +218,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
     hint: correct the repository file, then check the file with `treekeeper validate`
+    hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
     let files = |text| {
@@ -254,6 +257,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     Plan for commit <second short> "Edit" (branch main):
     warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
     warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
 }
 

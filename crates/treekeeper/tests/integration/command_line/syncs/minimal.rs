@@ -82,6 +82,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
         + n = 3
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     assert_eq!(fixture.freeze(), before);
 }

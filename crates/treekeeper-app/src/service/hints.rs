@@ -5,6 +5,7 @@ use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, foresight, rollback};
 use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::status::{Attempt, Kind, next};
+use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_sync::action::SyncBody;
 use treekeeper_sync::gate::Blocker;
@@ -13,6 +14,7 @@ use treekeeper_sync::remedies::safe_steps::push_fix;
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::{ClusterService, Run, blocking};
+use crate::zk;
 
 impl ClusterService {
     /// Adds the operator's options to a receipt, and the next steps if it was refused or its commit has failed.
@@ -32,7 +34,7 @@ impl ClusterService {
             self.add_drift_steps(receipt, SyncCommand::of(receipt, command), run)
                 .await;
         } else if command == Command::Plan {
-            add_steps_of_plan(receipt, run).await;
+            add_steps_of_plan(receipt, self.rules().lock, run).await;
         } else if matches!(receipt.follow_up.end, FollowUpEnd::Owed(_)) {
             let status = Box::pin(self.incident(run))
                 .await
@@ -144,16 +146,19 @@ impl ClusterService {
     }
 }
 
-/// Adds the step after a plan without blockers, unless it is of a commit under review.
-async fn add_steps_of_plan(receipt: &mut Receipt, run: &Run<'_>) {
+/// Adds the step after a plan without blockers, unless it is of a commit under review, or the lock is held.
+async fn add_steps_of_plan(receipt: &mut Receipt, lock: LockStyle, run: &Run<'_>) {
     if receipt.requested.revision.is_some() || receipt.is_of_other_branch {
         return;
     }
     if needs_another_commit(&receipt.outcome) {
         receipt.next_steps = Some(vec![push_fix()]);
     } else if matches!(receipt.outcome, Outcome::Planned)
-        && let Ok(records) = records::read(run.connection.session()).await
+        && let session = run.connection.session()
+        && let (Ok(records), Ok(contenders)) =
+            tokio::join!(records::read(session), zk::contenders(session, lock))
         && let Ok(pauses) = records.pauses.known()
+        && contenders.is_empty()
     {
         let step = next::after_plan(receipt, pauses.lasting(Timestamp::now()));
         receipt.next_steps = Some(Vec::from_iter(step));

@@ -1,5 +1,6 @@
 //! The next steps that deploy a commit, finish its sync, or wait for its verdict.
 
+use treekeeper_model::ClusterVersion;
 use treekeeper_model::Revision;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
@@ -57,6 +58,10 @@ pub fn after_plan<'a>(receipt: &Receipt, mut pauses: impl Iterator<Item = &'a Pa
     }
     if receipt.requested.overrides != Overrides::default() {
         return Some(SyncCommand::of(receipt, Command::Plan)?.step(Decide, DEPLOY));
+    }
+    // With `repair` in the configuration, a sync also runs at the deployed commit.
+    if receipt.from.as_ref().and_then(ClusterVersion::revision) == receipt.revision {
+        return None;
     }
     Some(Step {
         kind: Decide,

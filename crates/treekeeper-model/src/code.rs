@@ -188,7 +188,7 @@ codes! {
     /// A declared collection whose configset or schema is not in the repository.
     MISSING_CONFIGSET = "TK0588";
     /// Solr will convert a configset's `schema.xml`, and then ignore it.
-    CONVERTED_SCHEMA = "TK0589";
+    REPLACED_SCHEMA = "TK0589";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.

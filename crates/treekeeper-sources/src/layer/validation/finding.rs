@@ -156,7 +156,7 @@ impl Finding {
             if [
                 Code::CONTRADICTORY_CONFIGSET,
                 Code::MISPLACED_CONFIG,
-                Code::CONVERTED_SCHEMA,
+                Code::REPLACED_SCHEMA,
             ]
             .contains(&code)
             {

@@ -98,7 +98,7 @@ fn conversion(path: &ZnodePath, documents: &Documents, secrets: &SecretNames) ->
         .or(config.xml.root.as_ref())?;
     let data = &documents.files.0[CONFIG_FILE];
     Some(Finding::of_content(
-        Code::CONVERTED_SCHEMA,
+        Code::REPLACED_SCHEMA,
         path,
         data,
         place.at,

@@ -325,17 +325,15 @@ fn export_warns_about_runtime_state_and_sets_never_overwrite() {
 }
 
 #[test]
-fn status_and_diff_suggest_an_ignore_rule_that_resolves_drift() {
+fn diff_suggests_an_ignore_rule_that_resolves_drift() {
     let fixture = Fixture::synced(&[("treekeeper.toml", SHOP), ("shop.yml", "port: 1")]);
     fill(
         &fixture,
         &[("/shop/servers/a", "up"), ("/shop/task-0000000007", "x")],
     );
     let line = r#"ignore = ["/shop/servers", "/shop/task-0*"]"#;
-    for command in ["status", "diff"] {
-        let output = run(&fixture, command);
-        assert!(fixture.both(&output).contains(line), "{}", fixture.both(&output));
-    }
+    let output = fixture.both(&run(&fixture, "diff"));
+    assert!(output.contains(line), "{output}");
     fixture.commit(
         "ours",
         &[

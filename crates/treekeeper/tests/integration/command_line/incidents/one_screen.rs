@@ -249,14 +249,15 @@ fn step_names_the_role_that_the_caller_lacks() {
 
 #[test]
 fn failing_fetch_precedes_a_plan_that_would_need_it() {
-    let fixture = failed("report");
-    fixture.run("rollback 1").expect(0);
-    fixture.push(2);
+    let fixture = Fixture::synced(&[("shop.zk", "/shop\n  /a\n  /b\n")]);
+    fixture.configure("delete.znodes_max = 1");
+    fixture.push_files(&[("shop.zk", "/shop\n")]);
     assert_eq!(commands(&fixture)[0], "plan");
 
-    let configuration = fixture.treekeeper.home().join(".gitconfig");
-    std::fs::write(configuration, "[protocol \"file\"]\nallow = never\n").unwrap();
-    assert_eq!(commands(&fixture)[0], "status --fetch");
+    std::fs::rename(fixture.repository.url(), fixture.repository.place("moved")).unwrap();
+    fixture.run("status --fetch").expect(1);
+    let status = fixture.run("status").stdout;
+    assert!(rows(&status, "next")[0].contains("then fetch again"), "{status}");
 }
 
 #[test]

@@ -303,7 +303,7 @@ fn entries_count_unless_the_configuration_excludes_their_kind() {
 
 #[test]
 fn entries_lift_the_delete_limits_but_no_protection() {
-    let allow = "[[allow]]\ndelete = '/shop'\ncount = 2\nreason = 'unused'\n";
+    let allow = "[[allow]]\ndelete = 2\nunder = '/shop'\nreason = 'unused'\n";
     let protect = "delete.protect = ['/shop/a']\n";
     for (base, head, status) in [("", "", 3), ("", allow, 0), (protect, allow, 3)] {
         let request = PullRequest::new(

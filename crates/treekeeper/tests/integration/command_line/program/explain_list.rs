@@ -67,7 +67,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK0586  contradictory-configset  a Solr configset contradicts itself
     TK0587  misplaced-config         solrconfig.xml is not at the top of its configset
     TK0588  missing-configset        a collection needs files that the repository lacks
-    TK0589  converted-schema         Solr will convert schema.xml, and then ignore it
+    TK0589  replaced-schema          Solr will convert schema.xml, and then ignore it
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)

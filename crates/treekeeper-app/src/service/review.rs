@@ -65,7 +65,7 @@ impl ClusterService {
                     meaning: Some(settings.meaning()),
                     ..ClusterState::initial(settings.lock(), "", "")
                 };
-                Snapshot::of_commit(&base, files, state)
+                Snapshot::of_commit(&base, &files.desired, &files.protect, state)
             }
             BaseFiles::Absent | BaseFiles::Invalid(_) => Snapshot::empty(),
         };

@@ -1,28 +1,15 @@
-//! `[[encrypted]]` sections: which files are encrypted, which znodes may hold their plaintext, and the related
-//! diagnostics.
+//! Which znodes may hold the plaintext of encrypted files, and the related diagnostics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, FilePattern, listed, printable};
+use treekeeper_model::{DesiredTree, listed, printable};
 
+use super::encrypted_rule::EncryptedFiles;
 use super::{DeclaredMount, LayerLimits, Leaf, leaves};
-use crate::treefile::{Diagnostic, Label, SourceFile};
-
-/// An `[[encrypted]]` section; if several match a file, the last section applies.
-#[derive(Clone, Debug)]
-pub struct EncryptedFiles {
-    pub files: Vec<FilePattern>,
-    /// The name of a `[decrypt.NAME]` section.
-    pub with: String,
-    /// The suffix to remove from file names.
-    pub suffix: String,
-    /// The directory of the repository file, relative to the same base as file names.
-    pub beside: String,
-    pub declared: Label,
-}
+use crate::treefile::{Diagnostic, SourceFile};
 
 /// The znodes that may hold the plaintext of one `[decrypt.NAME]` section.
 #[derive(Clone, Debug)]
@@ -32,18 +19,6 @@ pub struct Destination {
 }
 
 impl EncryptedFiles {
-    /// Returns the section that makes a file encrypted. The sections of one layer apply to the files of all.
-    pub fn of<'r>(rules: &'r [EncryptedFiles], file: &str) -> Option<&'r EncryptedFiles> {
-        rules.iter().rfind(|rule| {
-            let below = file
-                .strip_prefix(&rule.beside)
-                .and_then(|rest| rest.strip_prefix('/'));
-            rule.files
-                .iter()
-                .any(|pattern| pattern.matches(below.unwrap_or(file)))
-        })
-    }
-
     /// Returns a warning for each reason why files of a tree were not decrypted.
     pub fn not_compared(rules: &[EncryptedFiles], desired: &DesiredTree) -> Vec<Diagnostic> {
         let mut files: BTreeMap<(&str, &str), BTreeSet<_>> = BTreeMap::new();
@@ -67,19 +42,6 @@ impl EncryptedFiles {
             })
         };
         files.into_iter().filter_map(warning).collect()
-    }
-
-    /// Returns the section with the directory of its repository file set.
-    pub fn below(self, directory: &str) -> EncryptedFiles {
-        EncryptedFiles {
-            beside: directory.to_owned(),
-            ..self
-        }
-    }
-
-    /// Returns a file's name without the suffix.
-    pub fn plain_name<'n>(&self, file: &'n str) -> &'n str {
-        file.strip_suffix(&self.suffix).unwrap_or(file)
     }
 
     /// Returns an error about one of the section's files.

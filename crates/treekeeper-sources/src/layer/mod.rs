@@ -6,6 +6,7 @@
 mod assembly;
 mod draft;
 mod encrypted_files;
+mod encrypted_rule;
 mod finish;
 mod ignored;
 mod join;
@@ -30,7 +31,8 @@ use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
-pub use encrypted_files::{Destination, EncryptedFiles};
+pub use encrypted_files::Destination;
+pub use encrypted_rule::EncryptedFiles;
 pub use ignored::ignored_znodes;
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;

@@ -13,7 +13,8 @@ use treekeeper_model::{
     encode, hex,
 };
 
-use super::encrypted_files::{Destination, EncryptedFiles};
+use super::encrypted_files::Destination;
+use super::encrypted_rule::EncryptedFiles;
 use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
 use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, SourceFile, unresolved_conflict};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState, HostsNode, StateReading};
+use treekeeper_model::protect::Glob;
 use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, RootScope, Tree, Zxid};
 
 use super::{Redaction, Snapshot};
-use crate::operation::ValidFiles;
 
 impl Snapshot {
     /// Returns the snapshot of a cluster that was never synced.
@@ -15,8 +15,12 @@ impl Snapshot {
     }
 
     /// Returns the snapshot after the sync of a commit. `state` has the repository and the settings of that sync.
-    pub fn of_commit(commit: &Revision, files: &ValidFiles, mut state: ClusterState) -> Snapshot {
-        let desired = &files.desired;
+    pub fn of_commit(
+        commit: &Revision,
+        desired: &DesiredTree,
+        protect: &[Glob],
+        mut state: ClusterState,
+    ) -> Snapshot {
         let roots = desired
             .roots
             .iter()
@@ -24,7 +28,7 @@ impl Snapshot {
         state.roots = roots.map(|(root, _)| root.to_string()).collect();
         state.commit = Some(commit.clone());
         state.generation = 1;
-        state.protected = Vec::from_iter(files.protect.iter().map(|glob| glob.as_str().to_owned()));
+        state.protected = Vec::from_iter(protect.iter().map(|glob| glob.as_str().to_owned()));
         state.decrypted.add(&*desired.encrypted);
 
         let version = serde_json::json!({ "version": commit }).to_string();

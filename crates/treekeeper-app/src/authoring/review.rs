@@ -12,8 +12,9 @@ use crate::git::{self, Snapshot, WorktreeError, local_commits};
 use crate::problem::Problem;
 use crate::settings::Settings;
 
-const UNSHALLOW: &str = "fetch the base with `git fetch --unshallow origin '+refs/heads/*:refs/remotes/origin/*'`, or \
-                         check out with `fetch-depth: 0` on GitHub or `GIT_DEPTH: 0` on GitLab";
+const UNSHALLOW: &str = "fetch the base with `git fetch --unshallow origin \
+                         '+refs/heads/*:refs/remotes/origin/*'`, or check out with `fetch-depth: 0` \
+                         on GitHub or `GIT_DEPTH: 0` on GitLab";
 
 /// The commits that a user has asked to compare.
 pub struct ReviewRequest<'a> {

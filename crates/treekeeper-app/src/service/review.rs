@@ -27,8 +27,8 @@ use crate::problem::Problem;
 use crate::settings::Settings;
 use crate::zk::SessionOptions;
 
-const OWN_BASE: &str = "the commit is its own merge base, so nothing was compared; name the change with --revision, \
-                        or use --worktree for uncommitted edits";
+const OWN_BASE: &str = "the commit is its own merge base, so nothing was compared; \
+                        name the change with --revision, or use --worktree for uncommitted edits";
 
 /// The files of a base.
 enum BaseFiles {

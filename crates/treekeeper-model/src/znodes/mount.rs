@@ -259,8 +259,8 @@ pub enum MountFault {
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
     #[error(
-        "`separator`, `profiles` and `recursive` apply only to layout `leaves`; `subdirectory` and `directory_files` \
-         apply only to layout `files`"
+        "`separator`, `profiles` and `recursive` apply only to layout `leaves`; \
+         `subdirectory` and `directory_files` apply only to layout `files`"
     )]
     OfOtherLayout,
     #[error("`ignore` has {0} patterns; the limit is {IGNORE_MAX}")]

@@ -98,14 +98,16 @@ fn help_for(message: &str, text: &str, at: usize) -> Option<&'static str> {
         Some("put a colon and a space after each key; check the previous line too")
     } else if message == "invalid indentation in quoted scalar" {
         Some(
-            "close the quotes, or indent the value's later lines more than its key, although Spring does not require that",
+            "close the quotes, or indent the value's later lines more than its key, \
+             although Spring does not require that",
         )
     } else if matches!(
         message,
         "invalid indentation" | "invalid indentation in flow construct"
     ) {
         Some(
-            "close the brackets, or indent the later lines between them more than their key, although Spring does not require that",
+            "close the brackets, or indent the later lines between them more than their key, \
+             although Spring does not require that",
         )
     } else {
         None

@@ -104,7 +104,8 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             "keep the files, or first delete the collections or switch them to another configset".into()
         }
         LiftBlocker::Reindex(_) => {
-            let migrate = "commit the schema as a new configset, index into a new collection, and switch an alias to it";
+            let migrate = "commit the schema as a new configset, index into a new collection, \
+                           and switch an alias to it";
             return vec![
                 Step::new(StepKind::Decide, migrate),
                 Step::new(StepKind::Decide, "or revert the schema change in git"),

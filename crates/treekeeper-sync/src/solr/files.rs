@@ -114,8 +114,8 @@ impl<'a> Files<'a> {
             let [old, new] = [&before, &self.planned].map(|version| SolrConfig::of(version, own));
             warnings.extend(hidden_edits::between(&old, &new).into_iter().map(|label| {
                 format!(
-                    "the change to {label} has no effect, because {}/{OVERLAY_FILE} replaces it: edit the overlay, \
-                     or remove its entry with Solr's Config API",
+                    "the change to {label} has no effect, because {}/{OVERLAY_FILE} replaces it: \
+                     edit the overlay, or remove its entry with Solr's Config API",
                     self.configset.path
                 )
             }));

@@ -26,7 +26,8 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
 
 /// Returns the step for ACLs that differ from rules which treekeeper only reports.
 pub fn for_reported_acls() -> Step {
-    let text = "change the [[acl]] rules to match, or set `mode = \"enforce\"` in [acl] of the machine configuration";
+    let text = "change the [[acl]] rules to match, or set `mode = \"enforce\"` in [acl] \
+                of the machine configuration";
     Step::new(Decide, text)
 }
 

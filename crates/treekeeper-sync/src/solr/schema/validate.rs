@@ -82,8 +82,8 @@ fn conversion(path: &ZnodePath, documents: &Documents, secrets: &SecretNames) ->
     }
     let factory = config.enabled("schemaFactory").next();
     let mut problem = format!(
-        "lets Solr convert schema.xml to a managed schema, after which edits of schema.xml have no effect: {} \
-         <schemaFactory class=\"ClassicIndexSchemaFactory\"/>",
+        "lets Solr convert schema.xml to a managed schema, after which edits of schema.xml have no \
+         effect: {} <schemaFactory class=\"ClassicIndexSchemaFactory\"/>",
         if factory.is_some() {
             "replace the schemaFactory with"
         } else {

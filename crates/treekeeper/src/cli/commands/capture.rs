@@ -279,7 +279,8 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
 
     if !report.files.is_empty() && !report.dry_run && !global.quiet {
         say::hint(
-            "review the changes with `git status` and `git diff`, then commit and push them; `treekeeper status --fetch` has the next step",
+            "review the changes with `git status` and `git diff`, then commit and push them; \
+             `treekeeper status --fetch` has the next step",
         );
     }
     Ok(Exit::Done)

@@ -53,7 +53,12 @@ pub fn after_plan<'a>(receipt: &Receipt, mut pauses: impl Iterator<Item = &'a Pa
         .server_check
         .as_ref()
         .is_some_and(|check| check.refusal.is_some());
-    if !receipt.is_undeployed || is_refused {
+    // A sync fails on a file that it cannot decrypt.
+    let lacks_key = receipt
+        .plan
+        .as_ref()
+        .is_some_and(|plan| !plan.uncompared.is_empty());
+    if !receipt.is_undeployed || is_refused || lacks_key {
         return None;
     }
     if receipt.requested.overrides != Overrides::default() {

@@ -114,6 +114,7 @@ fn each_encrypted_file_is_decrypted_once_per_command() {
     Plan: 6 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <one short> "Edit" (branch main):
     note: /app and 5 more new znodes get the ACL digest:keeper:cdrwa; only digest:keeper can read them
+    hint: if the plan is as intended, deploy it: `treekeeper sync`
     "#);
     fixture.transcript("sync", 0);
     assert_eq!(age_runs(&fixture), 6);

@@ -215,7 +215,7 @@ fn status_after_a_restore_suggests_a_plan_before_resuming() {
 
     cluster.restore();
     cluster.visit("only");
-    let status = cluster.fixture.printed(&["status"]);
+    let status = cluster.fixture.printed(&["status", "-v"]);
     let steps = Vec::from_iter(status.lines().filter(|line| line.starts_with("next")));
     insta::assert_snapshot!(steps.join("\n"), @"
     next      review the next sync; before it runs, revert any commit that had failed or was held back: `treekeeper plan`

@@ -68,6 +68,11 @@ impl ClusterStatus {
         next::steps(&self.conditions)
     }
 
+    /// Returns the steps that `-v` and JSON list.
+    pub fn listed_steps(&self) -> Vec<Step> {
+        next::with_ways_to_keep_drift(self.steps())
+    }
+
     /// Returns the steps that a screen shows: those of the most urgent condition.
     pub fn decision(&self) -> Vec<Step> {
         next::decision(&self.conditions)

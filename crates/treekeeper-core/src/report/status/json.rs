@@ -454,7 +454,7 @@ impl ClusterStatus {
 
     /// Returns the next steps as JSON.
     pub fn next_steps(&self, reader: &Invocation) -> Vec<NextStep> {
-        self.steps()
+        self.listed_steps()
             .iter()
             .map(|step| NextStep::of(step, reader))
             .collect()

@@ -134,7 +134,7 @@ impl ClusterStatus {
 
     /// Returns a row for each step that is shown, and one that counts the others.
     fn step_lines(&self, subjects: &Subjects, reader: &Invocation, rows: Rows) -> Vec<String> {
-        let all = self.steps();
+        let all = self.listed_steps();
         let shown = match rows {
             Rows::Notable => self.decision(),
             Rows::All => all.clone(),

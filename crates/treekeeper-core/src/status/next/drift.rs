@@ -2,8 +2,8 @@
 
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{NAMED_MAX, ZnodePath, printable};
-use treekeeper_sync::action::Step;
 use treekeeper_sync::action::StepKind::Decide;
+use treekeeper_sync::action::{Step, StepAction};
 use treekeeper_sync::remedies::SyncCommand;
 use treekeeper_sync::remedies::safe_steps;
 
@@ -21,6 +21,24 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
     steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
+    steps
+}
+
+/// Adds the ways to keep drift after the step that shows it. Scripts read them in the JSON of a status.
+pub fn with_ways_to_keep_drift(mut steps: Vec<Step>) -> Vec<Step> {
+    let captures = |step: &Step| {
+        matches!(
+            step.action,
+            Some(StepAction::Capture(_) | StepAction::CaptureDrift)
+        )
+    };
+    if let Some(shown) = steps.iter().position(|step| *step == safe_steps::show_drift())
+        && !steps.iter().any(captures)
+    {
+        let leave = "if the drift is an application's state, add the rule that the diff offers for it";
+        steps.insert(shown + 1, safe_steps::capture(&[], false));
+        steps.insert(shown + 2, Step::new(Decide, leave));
+    }
     steps
 }
 

@@ -431,16 +431,19 @@ fn json_is_validated_whatever_its_name() {
 #[test]
 fn binary_data_is_a_file_only_with_a_known_extension() {
     let fixture = Fixture::new();
-    let counter = "\0\0\0\0\0\0\0\x07";
-    fill(
-        &fixture,
-        &[("/ids/shop.order", counter), ("/art/logo.PNG", counter)],
-    );
+    let counters = [
+        ("/ids/shop.order", "\0\0\0\0\0\0\0\x07"),
+        ("/serials/car.model", "\0\0\0\0\0\0\0\x07"),
+        ("/tickets/last.key", "\0\x01\0\x07"),
+    ];
+    fill(&fixture, &counters);
+    fill(&fixture, &[("/art/logo.GIF", "GIF89a\x01\0\x01\0")]);
+
     let said = init(&fixture);
-    assert!(
-        said.contains("/ids/shop.order contains binary data") && said.contains("znodes/art"),
-        "{said}"
-    );
+    for (path, _) in counters {
+        assert!(said.contains(&format!("{path} contains binary data")), "{said}");
+    }
+    assert!(said.contains("znodes/art"), "{said}");
 }
 
 #[test]

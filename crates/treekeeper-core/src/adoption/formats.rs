@@ -135,6 +135,11 @@ pub(super) fn is_json(data: &[u8]) -> bool {
     matches!(data.trim_ascii_start(), [b'{' | b'[', ..]) && Document::new(data, Format::Json).check().is_ok()
 }
 
+/// Returns whether a name ends like a document of a known format.
+pub(super) fn is_document_name(name: &str) -> bool {
+    Format::of_name(name).is_some() || name.ends_with(".properties")
+}
+
 fn is_directory(tree: &LiveTree, id: NodeId) -> bool {
     tree.content(id).data.is_empty() && !tree.children(id).is_empty()
 }
@@ -145,16 +150,11 @@ fn unnamed_json(tree: &LiveTree, top: &ZnodePath, system: System) -> Vec<String>
     let Some(top_id) = tree.find(top) else {
         return Vec::new();
     };
-    let has_format = |name: &str| {
-        Format::of_name(name).is_some() || name.ends_with(".properties") || RuleKind::of_name(name).is_some()
-    };
-    // A glob cannot escape a star.
-    let is_unnamed_json = |id: &NodeId| {
-        !has_format(tree.name(*id))
-            && is_json(&tree.content(*id).data)
-            && !tree.path(*id).as_str().contains('*')
-    };
-    let json: BTreeSet<NodeId> = tree.walk_from(top_id).filter(is_unnamed_json).collect();
+    let json: BTreeSet<NodeId> = tree
+        .walk_from(top_id)
+        .filter(|id| is_unnamed_json(tree, *id))
+        .collect();
+
     // Kafka and Helix write only JSON, so one value is evidence enough.
     let values_min = if matches!(system, System::Kafka | System::Helix) {
         1
@@ -179,4 +179,11 @@ fn unnamed_json(tree: &LiveTree, top: &ZnodePath, system: System) -> Vec<String>
         }
     }
     globs
+}
+
+/// Returns whether a znode holds JSON that no rule by name covers, and a glob can name it: a star has no escape.
+fn is_unnamed_json(tree: &LiveTree, id: NodeId) -> bool {
+    let name = tree.name(id);
+    let has_rule = is_document_name(name) || RuleKind::of_name(name).is_some();
+    !has_rule && is_json(&tree.content(id).data) && !tree.path(id).as_str().contains('*')
 }

@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::{Layout, LiveTree, Mount, NodeId};
-use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, leaves, print_leaves};
 use treekeeper_sources::treefile::SourceFile;
 
-use super::formats::is_json;
+use super::formats::{is_document_name, is_json};
 
 /// The longest value that counts as short.
 const SHORT_BYTES_MAX: usize = 512;
@@ -31,10 +30,7 @@ pub(super) fn as_leaves(tree: &LiveTree, top: NodeId, rules: &Rules) -> Option<S
 }
 
 fn has_short_values(tree: &LiveTree, top: NodeId) -> bool {
-    let is_document = |id: NodeId| {
-        let name = tree.name(id);
-        Format::of_name(name).is_some() || name.ends_with(".properties") || is_json(&tree.content(id).data)
-    };
+    let is_document = |id: NodeId| is_document_name(tree.name(id)) || is_json(&tree.content(id).data);
     if tree.walk_from(top).any(is_document) {
         return false;
     }

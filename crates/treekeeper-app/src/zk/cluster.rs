@@ -55,17 +55,32 @@ pub async fn decrypted(session: &Session) -> Result<SecretPaths, ZkError> {
 /// # Errors
 /// A lost session, the request deadline.
 pub async fn decrypted_below(session: &Session, chroot: &str) -> Result<Option<SecretPaths>, ZkError> {
-    let path = format!("{chroot}{STATE_PATH}");
-    match session
-        .repeat("reading", &path, || session.client.get_data(&path))
-        .await
-    {
-        Ok((data, _)) => Ok(match StateReading::new(&data, DataVersion(0), Zxid(0)) {
-            Observed::Unreadable { .. } => None,
-            state => Some(state.decrypted()),
-        }),
+    match state_below(session, chroot).await {
+        Ok(Observed::Unreadable { .. }) | Err(ZkError::Denied { .. }) => Ok(None),
+        Ok(state) => Ok(Some(state.decrypted())),
         Err(ZkError::NoNode(_)) => Ok(Some(SecretPaths::default())),
-        Err(ZkError::Denied { .. }) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Returns the layers of the last sync, joined by colons; `None` if the state has none or cannot be read.
+///
+/// # Errors
+/// A lost session, the request deadline.
+pub async fn synced_layers(session: &Session) -> Result<Option<String>, ZkError> {
+    let reading = match state_below(session, "").await {
+        Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => return Ok(None),
+        reading => reading?,
+    };
+    let meaning = reading.state().and_then(|state| state.meaning.as_ref());
+    Ok(meaning.map(|meaning| meaning.path.clone()))
+}
+
+/// Reads the state alone, which needs no permission on `/hosts`.
+async fn state_below(session: &Session, chroot: &str) -> Result<StateReading, ZkError> {
+    let path = format!("{chroot}{STATE_PATH}");
+    let (data, _) = session
+        .repeat("reading", &path, || session.client.get_data(&path))
+        .await?;
+    Ok(StateReading::new(&data, DataVersion(0), Zxid(0)))
 }

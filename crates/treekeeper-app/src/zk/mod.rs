@@ -43,7 +43,7 @@ pub use access::{PermissionCheck, denied, identities, reach};
 pub use acl::NewAcl;
 pub use acl_calls::{found_acls, read_acls, survey};
 pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store};
-pub use cluster::{decrypted, decrypted_below, read_cluster, read_links};
+pub use cluster::{decrypted, decrypted_below, read_cluster, read_links, synced_layers};
 pub use commit::{check_on_server, commit};
 pub use contenders::{CandidateRemoval, break_candidate, contenders, lock_nodes};
 pub use enforcement::enforcement;

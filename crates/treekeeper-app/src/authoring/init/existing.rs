@@ -10,7 +10,6 @@ use treekeeper_model::{DesiredTree, Mount, OnDrift, Ownership, ZnodePath, phrase
 use treekeeper_sources::layer::EncryptedFiles;
 use treekeeper_sources::layer::Rules;
 
-use super::scan::synced_layers;
 use crate::authoring::repository_file::RepositoryFile;
 use crate::authoring::validate::TreeFiles;
 use crate::authoring::worktree::{has_tree, has_tree_files, layers_at};
@@ -19,7 +18,6 @@ use crate::git;
 use crate::git::{ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 use crate::settings::Settings;
-use crate::zk::Session;
 
 /// A repository in a working tree, as it was before the command.
 pub struct ExistingRepository {
@@ -49,9 +47,9 @@ impl ExistingRepository {
     ///
     /// # Errors
     /// Fails if the files cannot be read, or are invalid.
-    pub async fn find(
+    pub fn find(
         settings: &Settings,
-        session: &Session,
+        synced_layers: Option<&str>,
         directory: &Path,
     ) -> Result<Option<ExistingRepository>, Problem> {
         let Ok(absolute) = directory.canonicalize() else {
@@ -62,8 +60,7 @@ impl ExistingRepository {
             let layers = layers_at(path, &absolute);
             layers.iter().any(|layer| has_tree(layer)).then_some(layers)
         };
-        let synced = synced_layers(session).await?;
-        let synced = synced.as_deref().and_then(|path| Some((path, with_files(path)?)));
+        let synced = synced_layers.and_then(|path| Some((path, with_files(path)?)));
         let layers = match (with_files(&configured), synced) {
             (_, Some((_, layers))) if configured == "." => layers,
             (Some(layers), _) => layers,

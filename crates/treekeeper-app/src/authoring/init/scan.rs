@@ -12,7 +12,7 @@ use treekeeper_model::{
     Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
 use treekeeper_sources::layer::Rules;
-use treekeeper_sync::operation::{Depth, Scope};
+use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::acls::FoundAcl;
 
 use crate::authoring::export_files::check_mountable;
@@ -35,8 +35,6 @@ pub struct ClusterScan {
     pub skipped: Vec<Skipped>,
     /// The names of the top-level znodes.
     pub tops: Vec<String>,
-    /// The layers of the cluster's last sync, joined by colons.
-    pub synced_layers: Option<String>,
     /// The ACLs of the adopted znodes and of their parents.
     acls: BTreeMap<ZnodePath, FoundAcl>,
     identities: Vec<Identity>,
@@ -132,18 +130,10 @@ pub async fn inspect(
     Ok(ClusterScan {
         roots,
         skipped,
-        synced_layers: synced_layers(session).await.ok().flatten(),
         tops,
         acls: managed.into_iter().zip(found).collect(),
         identities,
     })
-}
-
-/// Returns the layers of the cluster's last sync, joined by colons.
-pub(super) async fn synced_layers(session: &Session) -> Result<Option<String>, ZkError> {
-    let cluster = zk::read_cluster(session, Depth::Permitted).await?;
-    let meaning = cluster.state.state().and_then(|state| state.meaning.as_ref());
-    Ok(meaning.map(|meaning| meaning.path.clone()))
 }
 
 /// Returns why the subtree that the operator has named is not adopted, with the next step.

@@ -10,6 +10,7 @@ use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Tar
 use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
+use treekeeper_app::zk;
 use treekeeper_core::adoption::{
     AdoptedSubtree, Repository, Skipped, System, mount_existing, repository, unsearched_files,
 };
@@ -63,11 +64,12 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         init::check_is_new(&options.directory)?;
     }
 
-    let (existing, mut found) = block_on(on_session(&connection, async |session| {
+    let (synced_layers, existing, mut found) = block_on(on_session(&connection, async |session| {
+        let synced_layers = zk::synced_layers(session).await?;
         let mut rules = settings.rules();
         let mut existing = None;
         if let Some(path) = &added {
-            existing = ExistingRepository::find(&settings, session, &options.directory).await?;
+            existing = ExistingRepository::find(&settings, synced_layers.as_deref(), &options.directory)?;
             match &existing {
                 Some(existing) => {
                     existing.check_unmanaged(path)?;
@@ -78,7 +80,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         }
         let inspect =
             async |updates| init::inspect(session, &connection, &rules, added.as_ref(), &updates).await;
-        Ok((existing, shown(global.quiet, &mut |_| {}, inspect).await?))
+        let found = shown(global.quiet, &mut |_| {}, inspect).await?;
+        Ok((synced_layers, existing, found))
     }))?;
     if added.is_none() {
         choose(global, options, &mut found)?;
@@ -99,7 +102,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         if !unencrypted.is_empty() {
             next.push("# first encrypt the new files, as the warnings say".to_owned());
         }
-        next.extend(commands.to_first_sync(&settings, found.synced_layers.as_deref(), added.as_ref()));
+        next.extend(commands.to_first_sync(&settings, synced_layers.as_deref(), added.as_ref()));
         warnings.extend(unencrypted);
     } else if !global.quiet {
         say::say("Nothing was adopted, and no file was written.");

@@ -3,10 +3,12 @@
 use std::fs;
 
 use insta::assert_snapshot;
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::init::{expect_idle_sync, fill, init};
 use super::init_applications::without_servers;
 use crate::support::fixture::Fixture;
+use crate::support::other_client::wait;
 use crate::support::treekeeper::Output;
 
 const CAREFUL: &str = "on_drift = \"never-overwrite\"\n";
@@ -533,6 +535,19 @@ fn init_and_export_say_that_an_application_ignores_writes() {
             "{command}: {said}"
         );
     }
+}
+
+#[test]
+fn adding_needs_no_permission_on_hosts() {
+    let fixture = Fixture::new();
+    fixture.commit("layers", &[("base/a.zk", "/a\n"), ("prod/b.zk", "/b\n")]);
+    fixture.said(&["sync", "--path", "base", "--path", "prod"]);
+    fill(&fixture, &[("/db/host", "a")]);
+    let unreadable = [Acl::anyone(Permissions::ADMIN)];
+    wait(fixture.session().client().set_acl("/hosts", &unreadable, -1)).unwrap();
+
+    let said = run(&fixture, "init --add /db").expect(0).stdout;
+    assert!(said.contains("--path base --path prod\n"), "{said}");
 }
 
 #[test]

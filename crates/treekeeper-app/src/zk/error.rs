@@ -300,3 +300,25 @@ pub fn op_fault(error: &Error) -> OpFault {
         other => OpFault::Other(other.to_string()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use treekeeper_sync::remedies::{Command, sentence};
+
+    use super::*;
+
+    #[test]
+    fn hints_name_the_setting_that_helps() {
+        let timeout = ZkError::Deadline {
+            action: about("reading", "/a"),
+            limit: Duration::from_secs(60),
+        };
+        let no_quorum = ZkError::NoQuorum("zk1:2181".to_owned());
+        for (error, setting) in [(timeout, "request_timeout"), (no_quorum, "localSessionsEnabled")] {
+            for command in [Command::Sync, Command::Plan, Command::Serve] {
+                let hint = sentence(&error.remedy().unwrap(), command).to_string();
+                assert!(hint.contains(setting), "{hint}");
+            }
+        }
+    }
+}

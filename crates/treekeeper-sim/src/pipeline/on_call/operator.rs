@@ -15,8 +15,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::action::{
-    Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
-    SyncBody,
+    Action, Deployer, HealBody, Override, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind,
+    Subject, SyncBody,
 };
 use treekeeper_sync::exchange::remember_host;
 use treekeeper_sync::gate::Blame;
@@ -371,10 +371,7 @@ impl OnCall {
             .retain(|other, proven| *other != cluster || !goes_back(proven));
 
         let accept = SyncBody {
-            overrides: Overrides {
-                allow_rewind: true,
-                ..Overrides::default()
-            },
+            overrides: Overrides::from_iter([Override::AllowRewind]),
             ..SyncBody::default()
         };
         self.run(cluster, Action::Sync(accept)).await

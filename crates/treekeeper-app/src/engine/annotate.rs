@@ -1,12 +1,12 @@
 //! Completes a receipt with facts about the files that the operation did not read.
 
-use std::path::Path;
-
+use treekeeper_model::file_path::spelled;
 use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sources::layer::unmounted_warning;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 
+use super::mounts::within;
 use crate::git::{EntryChange, Mirror};
 
 /// Returns whether [`annotate`] has anything to look up.
@@ -46,15 +46,10 @@ fn added_files(receipt: &Receipt, revision: &Revision, mirror: &Mirror) -> Vec<S
         if !receipt.mounts.iter().any(|mount| mount.is_of_directory) {
             return Vec::new();
         }
-        let directory = mirror.directory();
+        let directory = spelled(&mirror.directory());
         let relative = |name: &String| {
-            Some(
-                Path::new(name)
-                    .strip_prefix(&directory)
-                    .ok()?
-                    .to_str()?
-                    .to_owned(),
-            )
+            let below = within(name.as_bytes(), directory.as_bytes())?;
+            Some(String::from_utf8_lossy(below).into_owned())
         };
         return mirror.file_names(revision).iter().filter_map(relative).collect();
     };

@@ -67,7 +67,8 @@ impl DaemonPresence {
         match self {
             Self::Running => "a daemon is running",
             Self::Down => {
-                "no daemon is running, so automatic deployments, health checks and rollbacks are suspended"
+                "no daemon is running with access to the cluster, so automatic deployments, health checks \
+                 and rollbacks are suspended"
             }
             Self::None => "no daemon serves the cluster",
             Self::Unknown => {

@@ -27,8 +27,10 @@ def write(program: Path, record: Path) -> None:
     since_0_6_0 = (remembered_stop,)
     since_0_7_0 = (holding, reasons)
     since_0_8_0 = (authors,)
+    since_0_9_0 = (shared_root,)
     first = (synced, half_applied, stopped, pinned, paused, services)
-    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0, *since_0_8_0):
+    later = (*since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0, *since_0_8_0, *since_0_9_0)
+    for scene in (*first, *later):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
                 continue
@@ -41,6 +43,8 @@ def write(program: Path, record: Path) -> None:
             if scene in since_0_7_0 and lab.run("help states").returncode != 0:
                 continue
             if scene in since_0_8_0 and "--add" not in lab.output("init --help"):
+                continue
+            if scene in since_0_9_0 and "--base" not in lab.output("plan --help"):
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -339,6 +343,25 @@ def authors(lab: Lab, record: Path) -> None:
     for author, year in (("ann@ci", 2101), ("bob@ci", 2100)):
         lab.output(f"pause --sync --until {year}-01-01T00:00:00Z", {"TREEKEEPER_ACTOR": author})
     dump(lab, record, "authors")
+
+
+def shared_root(lab: Lab, record: Path) -> None:
+    """A rollback to the third commit has brought the file of /config/fax back, beside another client's znode."""
+    (lab.repository / "treekeeper.toml").write_text('[[mount]]\nat = "/config"\nfrom = "spring"\nlayout = "leaves"\n')
+    (lab.repository / "spring").mkdir()
+    for name in ("fax", "mail"):
+        (lab.repository / f"spring/{name}.yml").write_text("port: 2\n")
+    lab.commit(SECOND)
+    lab.output("sync")
+
+    (lab.repository / "spring/fax.yml").unlink()
+    lab.commit(SECOND)
+    lab.output("sync")
+
+    lab.client().create("/config/fax/kafka", b"9", makepath=True)
+    lab.output("rollback 1")
+    (record / "repository-shared.txt").write_text(lab.git("fast-export", "main"))
+    dump(lab, record, "shared")
 
 
 def expect_exit(lab: Lab, line: str, code: int) -> None:

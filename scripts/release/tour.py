@@ -7,6 +7,7 @@ import http.client
 import json
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from . import fields
@@ -21,7 +22,7 @@ READS = "status plan drift hosts history history/1 tree znode?path=/shop blame?p
 
 def observe(program: Path) -> Iterator[str]:
     first = (files, deployments, inspection, refusals, interventions, recovery, health, stages, agent, daemon)
-    for scene in (*first, adoption):
+    for scene in (*first, adoption, review):
         with open_lab(program) as lab:
             yield from scene(lab)
 
@@ -216,6 +217,15 @@ def adoption(lab: Lab) -> Iterator[str]:
     for path in ("/till/size", "/mail/batch"):
         client.create(path, b"4", makepath=True)
     yield from step(lab, "", "init adopted --add /till", "init adopted --add /mail", "serve --retire")
+
+
+def review(lab: Lab) -> Iterator[str]:
+    lab.commit(SECOND)
+    clone = replace(lab, home=lab.repository)
+    yield from step(clone, "of a change", "plan --base HEAD~1 --check")
+    lab.configure('[delete]\nprotect = ["/shop/cache"]')
+    protecting = replace(clone, variables={"XDG_CONFIG_HOME": str(lab.home / ".config")})
+    yield from step(protecting, "with a protected znode", "plan --base HEAD~1 --check")
 
 
 def metrics(command: str, text: str) -> Iterator[str]:

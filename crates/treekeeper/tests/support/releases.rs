@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 8, "0.1.0 to 0.8.0 are recorded");
+        assert!(releases.len() >= 9, "0.1.0 to 0.9.0 are recorded");
         releases
     }
 
@@ -58,6 +58,11 @@ impl Release {
     /// Returns the releases that keep each author's pause.
     pub fn with_pauses_by_author() -> impl Iterator<Item = Release> {
         Release::with_holding_agents().filter(|release| release.version != "0.7.0")
+    }
+
+    /// Returns the releases that record which roots have other clients' znodes.
+    pub fn with_shared_roots() -> impl Iterator<Item = Release> {
+        Release::with_pauses_by_author().filter(|release| release.version != "0.8.0")
     }
 
     pub fn path(&self, name: &str) -> String {

@@ -420,3 +420,18 @@ fn each_authors_pause_holds_until_it_is_resumed() {
         assert_eq!(pauses(), json!([]));
     }
 }
+
+#[test]
+fn repair_spares_other_clients_znodes_in_a_stored_shared_root() {
+    for release in Release::with_shared_roots() {
+        let cluster = Cluster::restore_with(&release, "shared.json", "repository-shared.txt");
+        cluster.repository.git(&["reset", "--quiet", "--hard", "main~1"]);
+        cluster.json(0, &["unpin"]);
+
+        cluster.json(3, &["sync", "--repair"]);
+        assert_eq!(cluster.session.children("/config/fax"), ["kafka", "port"]);
+
+        cluster.json(0, &["sync", "--repair", "--take-over", "/config/fax"]);
+        assert_eq!(cluster.session.children("/config/fax"), ["port"]);
+    }
+}

@@ -15,7 +15,7 @@ const YAML_TO_JSON: &str =
 /// Returns the objects of a file, after checking them against the schemas of Kubernetes and against treekeeper.
 pub fn checked(file: &Path) -> Vec<Value> {
     run_python(&["-m", "kubernetes_validate", "--strict"], file);
-    let objects: Vec<Value> = serde_json::from_slice(&run_python(&["-c", YAML_TO_JSON], file)).unwrap();
+    let objects = documents_in(file);
     let pods: Vec<&Value> = objects.iter().filter_map(pod).collect();
     assert_eq!(pods.len(), 1, "{}", file.display());
     let spec = &pods[0]["spec"];
@@ -35,6 +35,11 @@ pub fn checked(file: &Path) -> Vec<Value> {
         assert!(names(&container["ports"]).contains(&port), "{service}");
     }
     objects
+}
+
+/// Returns the documents of a YAML file.
+pub fn documents_in(file: &Path) -> Vec<Value> {
+    serde_json::from_slice(&run_python(&["-c", YAML_TO_JSON], file)).unwrap()
 }
 
 /// Returns the template of an object's pods, if it has one.

@@ -25,5 +25,6 @@ pub mod releases;
 pub mod requests;
 pub mod server;
 pub mod treekeeper;
+pub mod units;
 
 pub use treekeeper_testkit::{proxy, repository};

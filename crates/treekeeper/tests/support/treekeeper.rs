@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::ops::Deref;
 use std::path::Path;
+use std::process::Command;
 
 use rustix::fs::{Mode, OFlags};
 use rustix::pty::{self, OpenptFlags};
@@ -49,6 +50,21 @@ impl Treekeeper {
         let directory = self.home().join(".config/treekeeper");
         fs::create_dir_all(&directory).expect("the home directory can be written to");
         fs::write(directory.join("treekeeper.toml"), text).expect("the home directory can be written to");
+    }
+
+    /// Returns a shell that runs a script in the environment of this program, with the program in `PATH`.
+    pub fn shell(&self, script: &str) -> Command {
+        let own = self.command(&[]);
+        let directory = Path::new(own.get_program()).parent().unwrap();
+        let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
+        let mut shell = Command::new("bash");
+        shell
+            .args(["-ec", script])
+            .current_dir(self.home())
+            .env_clear()
+            .envs(own.get_envs().filter_map(|(name, value)| Some((name, value?))))
+            .env("PATH", path);
+        shell
     }
 
     /// Runs a command on a terminal of 80 columns at which `typed` is entered; returns its exit code and the screen.

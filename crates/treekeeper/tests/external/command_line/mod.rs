@@ -11,6 +11,7 @@ mod init_process;
 mod layout_clients;
 mod package;
 mod plaintext;
+mod probes;
 mod restored_servers;
 mod serve_tls;
 mod server_setups;

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Output};
 
 use treekeeper_testkit::locker::python;
@@ -13,6 +13,7 @@ use crate::support::other_client::OtherClient;
 use crate::support::repository::Repository;
 use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
+use crate::support::units::unit;
 
 /// The highest score that `systemd-analyze security` may give a unit, on its scale from 0 to 10.
 const EXPOSURE_MAX: f64 = 2.0;
@@ -89,10 +90,6 @@ fn sandboxed(command: &Command) -> Output {
         )
         .output()
         .unwrap()
-}
-
-fn unit(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../contrib/systemd/treekeeper-{name}.service"))
 }
 
 fn printed(command: &mut Command) -> String {

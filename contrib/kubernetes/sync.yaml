@@ -27,7 +27,8 @@ spec:
           containers:
             - name: treekeeper
               image: treekeeper
-              args: [sync]
+              # --wait runs the checks of [health], and applies on_failure.
+              args: [sync, --wait]
               envFrom:
                 - configMapRef: {name: treekeeper}
               env:

@@ -13,6 +13,7 @@ mod package;
 mod plaintext;
 mod probes;
 mod restored_servers;
+mod scheduled_syncs;
 mod serve_tls;
 mod server_setups;
 mod units;

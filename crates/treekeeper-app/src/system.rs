@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::{ChildStdout, Command, Stdio};
 
@@ -72,6 +73,33 @@ pub fn readers_of(file: &Path, variable: &str) -> Vec<(Pid, String)> {
         .flatten()
         .filter_map(reader)
         .collect()
+}
+
+/// Returns the arguments of a process; none without `/proc`.
+pub fn arguments_of(id: Pid) -> Vec<String> {
+    let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
+    let line = String::from_utf8_lossy(&line);
+    line.split_terminator('\0').map(str::to_owned).collect()
+}
+
+/// Returns whether a socket listens on exactly this address; `None` without `/proc`.
+pub fn has_listener(address: SocketAddr) -> Option<bool> {
+    const LISTENING: &str = "0A";
+
+    let (table, octets) = match address.ip() {
+        IpAddr::V4(ip) => ("tcp", ip.octets().to_vec()),
+        IpAddr::V6(ip) => ("tcp6", ip.octets().to_vec()),
+    };
+    // The kernel prints an address as 32-bit words in the machine's byte order.
+    let words = octets.as_chunks().0.iter().map(|word| u32::from_ne_bytes(*word));
+    let host: String = words.map(|word| format!("{word:08X}")).collect();
+    let local = format!("{host}:{:04X}", address.port());
+
+    let sockets = fs::read_to_string(format!("/proc/self/net/{table}")).ok()?;
+    Some(sockets.lines().any(|socket| {
+        let fields: Vec<&str> = socket.split_whitespace().collect();
+        matches!(fields[..], [_, bound, _, LISTENING, ..] if bound == local)
+    }))
 }
 
 /// Returns a text that differs for each boot of each machine.

@@ -27,7 +27,7 @@ use crate::supervisor::Notice;
 
 pub use cluster::cluster_of_thread;
 pub use configured::{Configuration, LoadedConfiguration};
-pub use reload::credential_files;
+pub use reload::{check_reload, credential_files};
 
 /// The output of a daemon.
 pub trait Log {

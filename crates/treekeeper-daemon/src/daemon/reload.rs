@@ -10,6 +10,7 @@ use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::notify::Recipient;
 use treekeeper_app::settings::principals::Principals;
+use treekeeper_app::system;
 use treekeeper_core::report::activity::ActivityKind;
 
 use super::Log;
@@ -43,6 +44,34 @@ pub fn credential_files(configuration: &Configuration) -> ChangedFiles {
     files.sort();
     files.dedup();
     ChangedFiles::new(files)
+}
+
+/// Checks that the daemon which systemd is about to reload would accept a valid configuration.
+///
+/// # Errors
+/// Fails if `MAINPID`, which systemd sets for a reload, names a daemon that listens on another address.
+pub fn check_reload(configured: &LoadedConfiguration) -> Result<(), Problem> {
+    let Some(daemon) = std::env::var("MAINPID").ok().and_then(|id| system::pid(&id)) else {
+        return Ok(());
+    };
+    // A flag overrides the configuration, and port 0 stands for any port.
+    let has_flag = system::arguments_of(daemon)
+        .iter()
+        .any(|it| it.starts_with("--listen"));
+    if has_flag || configured.listen.port() == 0 {
+        return Ok(());
+    }
+    if system::has_listener(configured.listen) == Some(false) {
+        return Err(needs_restart(configured.listen));
+    }
+    Ok(())
+}
+
+fn needs_restart(address: SocketAddr) -> Problem {
+    Problem::configuration(format!(
+        "changing the listen address to {address} requires a restart"
+    ))
+    .with_hint("restart the daemon, or revert `listen` in [serve]")
 }
 
 /// Reads the principals of each cluster.
@@ -114,13 +143,7 @@ impl Reloader<'_> {
         let promoter = Arc::clone(&self.server_config.borrow().fleet.promoter);
         let mut configured = LoadedConfiguration::read_for(configuration, promoter)?;
         if configured.listen != self.listen {
-            let old = self.listen;
-            let new = configured.listen;
-            let text =
-                format!("treekeeper is listening on {old}; changing the address to {new} requires a restart");
-            return Err(
-                Problem::configuration(text).with_hint("restart the daemon, or revert `listen` in [serve]")
-            );
+            return Err(needs_restart(configured.listen));
         }
         let fleet = self.clusters.follow(&mut configured)?;
         self.hooks.replace(&configured.hooks);

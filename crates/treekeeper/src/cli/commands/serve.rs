@@ -164,6 +164,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
     let files = daemon::credential_files(&configuration);
     let configured = LoadedConfiguration::read(configuration)?;
     if options.check {
+        daemon::check_reload(&configured)?;
         return report_checked(global);
     }
     // Listen first: a script that waits for the first line may send a signal at once.

@@ -12,6 +12,7 @@ mod layout_clients;
 mod package;
 mod plaintext;
 mod probes;
+mod reloads;
 mod restored_servers;
 mod scheduled_syncs;
 mod serve_tls;

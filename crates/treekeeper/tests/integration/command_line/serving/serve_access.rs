@@ -217,7 +217,7 @@ fn reload_applies_every_setting_except_the_listen_address() {
 
     configure("listen = '127.0.0.1:1'\nmetrics = 'open'");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("requires a restart"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0; changing the address to 127.0.0.1:1 requires a restart");
+    assert_snapshot!(daemon.line_with("requires a restart"), @"error[TK1110]: changing the listen address to 127.0.0.1:1 requires a restart");
     daemon.line_with("remains in effect");
     assert_eq!(answers(), [421, 401]);
 

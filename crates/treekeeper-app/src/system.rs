@@ -50,6 +50,50 @@ impl Process {
     }
 }
 
+/// The local users or groups, in the format of `/etc/passwd`.
+pub struct Accounts(String);
+
+impl Accounts {
+    /// The size limit of a file. A machine with more accounts has a directory service.
+    const BYTES_MAX: u64 = 1 << 20;
+
+    /// Reads the users; there are none if their file cannot be read.
+    pub fn users() -> Accounts {
+        Accounts::read("/etc/passwd")
+    }
+
+    /// Reads the groups; there are none if their file cannot be read.
+    pub fn groups() -> Accounts {
+        Accounts::read("/etc/group")
+    }
+
+    /// Returns the name of an id.
+    pub fn name(&self, id: u32) -> Option<String> {
+        let (name, _) = self.entries().find(|(_, own)| *own == id)?;
+        Some(name.to_owned())
+    }
+
+    /// Returns the id of a name.
+    pub fn id(&self, name: &str) -> Option<u32> {
+        let (_, id) = self.entries().find(|(own, _)| *own == name)?;
+        Some(id)
+    }
+
+    fn read(file: &str) -> Accounts {
+        if fs::metadata(file).is_ok_and(|found| found.len() > Accounts::BYTES_MAX) {
+            return Accounts(String::new());
+        }
+        Accounts(fs::read_to_string(file).unwrap_or_default())
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (&str, u32)> {
+        self.0.lines().filter_map(|line| {
+            let mut fields = line.split(':');
+            Some((fields.next()?, fields.nth(1)?.parse().ok()?))
+        })
+    }
+}
+
 /// Parses a process id.
 pub fn pid(text: &str) -> Option<Pid> {
     Pid::from_raw(text.trim().parse().ok().filter(|id| *id > 0)?)
@@ -177,6 +221,14 @@ fn printed(program: &str, arguments: &[&str]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn accounts_are_found_by_id_and_by_name() {
+        let users = Accounts("root:x:0:0:root:/root:/bin/sh\nada:x:1000:1000::/srv/ada:\nbad\n".to_owned());
+        assert_eq!(users.name(1000).as_deref(), Some("ada"));
+        assert_eq!(users.id("root"), Some(0));
+        assert_eq!(users.name(7), None);
+    }
 
     #[test]
     fn ps_output_identifies_a_process_unless_it_is_a_zombie() {

@@ -1,6 +1,5 @@
 //! Reads the configuration files and the environment, and merges them.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::code::Code;
@@ -10,11 +9,11 @@ use treekeeper_model::remedy::Fix;
 use super::catalogue::keys;
 use super::keys::{Config, SecretPlace};
 use super::overrides::{Environment, Overrides};
+use super::secret_mode::warn_of_readers;
 use super::{Layer, Source, environment, fault};
 use crate::files::file_error::FileError;
 use crate::files::text_file::read_clean;
 use crate::problem::Problem;
-use crate::progress::NOTE;
 
 /// The hint for an invalid `tls` in `[auth]`.
 const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities; `tls = { ca = \"FILE\" }` \
@@ -55,26 +54,6 @@ impl SecretPlace {
 /// a path.
 fn is_place(path: &Path) -> bool {
     path.is_absolute() && path.parent().is_some_and(Path::is_dir)
-}
-
-/// Warns if other users can read a file with a secret.
-fn warn_of_readers(path: &Path) {
-    let user = rustix::process::geteuid().as_raw();
-    if std::fs::metadata(path).is_ok_and(|file| is_exposed(file.mode(), file.uid(), user)) {
-        let path = path.to_string_lossy();
-        let path = printable(&path);
-        tracing::warn!(target: NOTE, "{path} contains a secret and is readable by other users: run `chmod \
-                                      600 {path}`");
-    }
-}
-
-/// Returns whether a file's mode gives more access than `user` needs to read it.
-///
-/// Kubernetes mounts a Secret as a file of root that the pod reads through its group, so `chmod 600` would lock it out.
-fn is_exposed(mode: u32, owner: u32, user: u32) -> bool {
-    let needs_group = owner == 0 && user != 0;
-    let excess = if needs_group { 0o037 } else { 0o077 };
-    mode & excess != 0
 }
 
 /// Reads a small text file named by the configuration or a flag.
@@ -266,19 +245,6 @@ mod tests {
     use treekeeper_model::cluster::LockStyle;
 
     use super::*;
-
-    #[test]
-    fn group_readable_secret_is_allowed_only_if_owned_by_root() {
-        let root = 0;
-        let user = 65532;
-        assert!(!is_exposed(0o600, user, user));
-        assert!(!is_exposed(0o440, root, user));
-        assert!(!is_exposed(0o640, root, user));
-        assert!(is_exposed(0o660, root, user));
-        assert!(is_exposed(0o444, root, user));
-        assert!(is_exposed(0o640, user, user));
-        assert!(is_exposed(0o640, root, root));
-    }
 
     #[test]
     fn unknown_keys_are_errors() {

@@ -11,6 +11,7 @@ mod files;
 mod keys;
 mod origins;
 mod overrides;
+mod secret_mode;
 
 use std::path::PathBuf;
 

@@ -13,8 +13,8 @@ use crate::cli::say;
 use crate::cli::stdout::print_text;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper token new ada --role operator >> /etc/treekeeper/tokens
-  systemctl reload treekeeper-serve";
+  treekeeper token new ada --role operator | sudo tee -a /etc/treekeeper/tokens
+  sudo systemctl reload treekeeper-serve";
 
 /// Create tokens for the API and the dashboard
 #[derive(Debug, Args)]

@@ -57,7 +57,10 @@ fn exports_are_private_and_world_readable_secret_files_are_reported() {
     fixture.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
     let said = fixture.said(&["get", "/a"]);
     let said = said.replace(&fixture.treekeeper.home().display().to_string(), "HOME");
-    assert_snapshot!(said, @"warning: HOME/digest contains a secret and is readable by other users: run `chmod 600 HOME/digest`");
+    // The command depends on the accounts of the machine.
+    let (warning, _) = said.split_once(": run `").expect(&said);
+    assert_snapshot!(warning, @"warning: HOME/digest contains a secret and is readable by other users");
+    assert_eq!(fixture.said(&["config", "check"]).matches("warning").count(), 1);
     // The secret itself, in place of where it is kept.
     for place in [
         "file = 'ann:secret'",

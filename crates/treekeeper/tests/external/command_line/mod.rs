@@ -6,6 +6,7 @@ mod canary;
 mod contrib;
 mod documents;
 mod encrypted;
+mod git_token;
 mod hardening_changes;
 mod init_process;
 mod layout_clients;

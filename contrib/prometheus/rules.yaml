@@ -1,6 +1,6 @@
 # Alerts for `treekeeper serve`. The rules drop per-replica labels, so the replicas of a cluster share one alert.
 # A daemon with [clusters] labels its metrics with `cluster`. Give separate daemons distinct labels in the scrape configuration.
-# Except for `instance` and `pod`, those labels must stay the same across restarts and upgrades.
+# The rules that compare replicas also drop a pod's node and revision; add any other label that differs between yours.
 #
 # Timestamp metrics are 0 from startup until the first success. To survive restarts, rules on timestamps use the
 # maximum over their whole time window, and fire only if the metric existed before that window.
@@ -9,14 +9,21 @@ groups:
     rules:
       - alert: TreekeeperDown
         # Among several daemons, one is down if it has responded within a day, or its job is called treekeeper.
+        # A pod is replaced, whatever its other labels, by one with the same job, namespace, env and cluster.
         expr: |
           absent(treekeeper_build_info)
           or on () (
             (
-              max without (instance, pod, version) (max_over_time(treekeeper_build_info[1d]))
-              or max without (instance, pod) (up{job="treekeeper"}) == 0
+              max without (instance, pod, node, pod_template_hash, controller_revision_hash, version) (
+                max_over_time(treekeeper_build_info[1d])
+                unless on (job, namespace, env, pod) (
+                  max_over_time(treekeeper_cluster_info{pod!=""}[1d])
+                  and on (job, namespace, env, cluster) treekeeper_cluster_info
+                )
+              )
+              or max without (instance, pod, node, pod_template_hash, controller_revision_hash) (up{job="treekeeper"}) == 0
             )
-            unless max without (instance, pod, version) (treekeeper_build_info)
+            unless max without (instance, pod, node, pod_template_hash, controller_revision_hash, version) (treekeeper_build_info)
           )
         for: 5m
         labels:
@@ -26,8 +33,8 @@ groups:
           description: New commits are not deployed, and drift is not detected.
       - alert: TreekeeperNotReconciling
         expr: |
-          time() - max without (instance, pod) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[10m])) > 600
-          and max without (instance, pod) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[5m] offset 10m))
+          time() - max without (instance, pod, node, pod_template_hash, controller_revision_hash) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[10m])) > 600
+          and max without (instance, pod, node, pod_template_hash, controller_revision_hash) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[5m] offset 10m))
         for: 1m
         labels:
           severity: critical
@@ -57,7 +64,7 @@ groups:
           summary: treekeeper has been stalled for ten minutes
           description: "Check `treekeeper status` and the log for the cause."
       - alert: TreekeeperStateUnknown
-        expr: min without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state="unknown"}) == 1
+        expr: min without (instance, pod, node, pod_template_hash, controller_revision_hash, treekeeper_state) (treekeeper_state{treekeeper_state="unknown"}) == 1
         for: 5m
         labels:
           severity: critical
@@ -111,9 +118,9 @@ groups:
           description: Another client keeps overwriting znodes that are managed in git.
       - alert: TreekeeperGitStale
         expr: |
-          time() - max without (instance, pod) (max_over_time(treekeeper_git_last_success_timestamp_seconds[15m])) > 900
-          and max without (instance, pod) (max_over_time(treekeeper_git_last_success_timestamp_seconds[5m] offset 15m))
-          unless max without (instance, pod) (treekeeper_stopped) == 1
+          time() - max without (instance, pod, node, pod_template_hash, controller_revision_hash) (max_over_time(treekeeper_git_last_success_timestamp_seconds[15m])) > 900
+          and max without (instance, pod, node, pod_template_hash, controller_revision_hash) (max_over_time(treekeeper_git_last_success_timestamp_seconds[5m] offset 15m))
+          unless max without (instance, pod, node, pod_template_hash, controller_revision_hash) (treekeeper_stopped) == 1
         for: 1m
         labels:
           severity: warning

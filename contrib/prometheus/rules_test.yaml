@@ -69,6 +69,67 @@ tests:
         exp_samples:
           - labels: '{env="prod"}'
             value: 1
+  - name: a rollout whose pods get new labels is silent, and a dead pod beside it is not
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{job="pods",namespace="ops",pod="a",instance="a",node="n1",pod_template_hash="1",chart="1"}
+        values: 1x30 stale
+      - series: treekeeper_cluster_info{job="pods",namespace="ops",pod="a",instance="a",node="n1",pod_template_hash="1",chart="1",cluster="dev"}
+        values: 1x30 stale
+      - series: treekeeper_build_info{job="pods",namespace="ops",pod="b",instance="b",node="n2",pod_template_hash="2",chart="2"}
+        values: _x29 1x100
+      - series: treekeeper_cluster_info{job="pods",namespace="ops",pod="b",instance="b",node="n2",pod_template_hash="2",chart="2",cluster="dev"}
+        values: _x29 1x100
+      - series: treekeeper_build_info{job="pods",namespace="ops",pod="c",instance="c",node="n2",pod_template_hash="3",chart="3"}
+        values: 1x30 stale
+      - series: treekeeper_cluster_info{job="pods",namespace="ops",pod="c",instance="c",node="n2",pod_template_hash="3",chart="3",cluster="prod"}
+        values: 1x30 stale
+      - series: treekeeper_build_info{job="pods",namespace="ops",pod="d",instance="d",node="n2",pod_template_hash="2",chart="4",env="test"}
+        values: 1x30 stale
+      - series: treekeeper_cluster_info{job="pods",namespace="ops",pod="d",instance="d",node="n2",pod_template_hash="2",chart="4",env="test",cluster="dev"}
+        values: 1x30 stale
+    promql_expr_test:
+      - expr: count by (chart) (count_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 2h
+        exp_samples:
+          - labels: '{chart="3"}'
+            value: 1
+          - labels: '{chart="4"}'
+            value: 1
+  - name: a standby on another node is silent
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{pod="a",node="n1"}
+        values: 1x60
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{pod="a",node="n1"}
+        values: 0+60x60
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{pod="b",node="n2"}
+        values: 0x60
+      - series: treekeeper_git_last_success_timestamp_seconds{pod="a",node="n1"}
+        values: 0+60x60
+      - series: treekeeper_git_last_success_timestamp_seconds{pod="b",node="n2"}
+        values: 0x60
+      - series: treekeeper_state{pod="a",node="n1",treekeeper_state="unknown"}
+        values: 0x60
+      - series: treekeeper_state{pod="b",node="n2",treekeeper_state="unknown"}
+        values: 1x60
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 1h
+        exp_samples: []
+  - name: a target of the job treekeeper that never responds is reported
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{job="treekeeper",env="dev",instance="a"}
+        values: 1x30
+      - series: up{job="treekeeper",env="prod",instance="b"}
+        values: 0x30
+    promql_expr_test:
+      - expr: count by (env) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{env="prod"}'
+            value: 1
   - name: everything is wrong
     interval: 1m
     input_series:

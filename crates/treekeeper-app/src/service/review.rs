@@ -13,14 +13,14 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Revision, listed, printable};
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
 use treekeeper_sync::snapshot::Snapshot;
+use treekeeper_sync::solr;
 
 use super::ClusterService;
 use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::actor::actor;
 use crate::deploy::sync;
-use crate::engine::RepositorySource;
-use crate::engine::run_against;
+use crate::engine::{EditedFiles, RepositorySource, run_against};
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
 use crate::problem::Problem;
@@ -101,6 +101,11 @@ impl ClusterService {
                 Code::NOT_COMPARED
             )
         }));
+        let edited = EditedFiles::between(&mut source, [&base, &head], &settings.read_limits())?;
+        if let Some(plan) = &receipt.plan {
+            let uncompared = solr::uncompared_schemas(plan, &receipt.mounts, &edited.possible_schemas);
+            receipt.warnings.extend(uncompared);
+        }
         if commits.is_own_base() {
             receipt.warnings.push(OWN_BASE.to_owned());
         }

@@ -8,6 +8,7 @@ use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, Zno
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
+use super::documents::is_schema;
 use super::files::Files;
 use super::handlers::HandlerTests;
 use super::large_files::LargeFile;
@@ -206,10 +207,13 @@ impl ChangedConfigsets {
     ) -> Vec<SchemaCheck> {
         let mut checks = Vec::new();
         for Configset { path, loses, .. } in &self.0 {
-            if loses.is_none() && live.find(&path.join(CONFIG_FILE)).is_some() {
-                let before = deployed
-                    .map(|tree| FileSet::of_desired(tree, path))
-                    .unwrap_or_default();
+            let before = deployed
+                .map(|tree| FileSet::of_desired(tree, path))
+                .unwrap_or_default();
+            // A mount that does not trim can lay a schema over a configset that git lacks.
+            let is_configset =
+                live.find(&path.join(CONFIG_FILE)).is_some() || before.0.values().any(|data| is_schema(data));
+            if loses.is_none() && is_configset {
                 let mut check =
                     SchemaCheck::new(path, &before, &FileSet::of_desired(desired, path), rules.secret);
                 check.is_allowed = rules.allows_reindex(path);

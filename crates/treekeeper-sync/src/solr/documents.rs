@@ -80,6 +80,17 @@ impl Documents {
     }
 }
 
+/// Returns whether a file is a schema of Solr. XML Schema and Schematron have the same root element, but no fields.
+pub(super) fn is_schema(data: &[u8]) -> bool {
+    if root_name(data) != Some("schema") {
+        return false;
+    }
+    let text = Document::new(data, Format::Xml).text;
+    ["<field", "<dynamicField", "<uniqueKey", "XInclude"]
+        .iter()
+        .any(|mark| text.contains(mark))
+}
+
 /// Returns the name of the first element of a file, if it is `config` or `schema`.
 fn root_name(data: &[u8]) -> Option<&'static str> {
     let text = Document::new(data, Format::Xml).text;

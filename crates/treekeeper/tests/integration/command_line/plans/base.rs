@@ -12,14 +12,14 @@ use crate::support::treekeeper::{Output, Treekeeper};
 const SHOP: &str = "/shop\n  threads = 3\n  password = 'canary-1'\n";
 
 /// A clone whose `main` has a base, and whose detached HEAD has a change.
-struct PullRequest {
+pub(super) struct PullRequest {
     fixture: Fixture,
     /// The program, with a cluster and a repository that do not exist.
     treekeeper: Treekeeper,
 }
 
 impl PullRequest {
-    fn new(base: &[(&str, &str)], head: &[(&str, &str)]) -> PullRequest {
+    pub(super) fn new(base: &[(&str, &str)], head: &[(&str, &str)]) -> PullRequest {
         let fixture = Fixture::new();
         fixture.commit("base", base);
         fixture.repository.git(&["checkout", "--detach"]);
@@ -36,16 +36,16 @@ impl PullRequest {
             .run_in(directory, &Vec::from_iter(command.split_whitespace()))
     }
 
-    fn plan(&self, options: &str) -> Output {
+    pub(super) fn plan(&self, options: &str) -> Output {
         self.plan_in(&self.fixture.repository.path(), &format!("--base main {options}"))
     }
 
     /// Returns everything that a plan with this exit code prints.
-    fn printed(&self, options: &str, status: i32) -> String {
+    pub(super) fn printed(&self, options: &str, status: i32) -> String {
         self.fixture.both(&self.plan(options).expect(status))
     }
 
-    fn json(&self, options: &str) -> Value {
+    pub(super) fn json(&self, options: &str) -> Value {
         let output = self.plan(&format!("--json {options}"));
         serde_json::from_str(&output.stdout).expect(&output.stderr)
     }

@@ -2,6 +2,7 @@
 
 pub(super) mod against;
 mod base;
+mod configsets;
 pub(super) mod formats;
 mod hidden_edits;
 pub(super) mod markdown;

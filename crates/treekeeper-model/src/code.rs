@@ -255,6 +255,8 @@ codes! {
     SOLR_BUFFER = "TK1033";
     /// One layer's file is skipped now, so only the other layers would define its znodes.
     SKIPPED_FILE = "TK1034";
+    /// A commit under review makes a Solr configset unloadable.
+    UNLOADABLE = "TK1035";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

@@ -62,6 +62,8 @@ pub enum LiftBlocker {
     Pin,
     /// A commit that defines nothing, and the directory to which its files have moved.
     NoFiles(Option<String>),
+    /// A configset that Solr cannot load.
+    Unloadable,
     /// One layer's file that is skipped now.
     SkippedFile,
     /// The repository's HEAD names the branch `ours`, and not the recorded one, which is `None` if it is gone.

@@ -1,22 +1,43 @@
 //! The files that a pull request edits, whether or not a mount covers them.
 
-use treekeeper_model::Revision;
+use std::path::{Path, PathBuf};
+
+use treekeeper_model::{Mount, Revision, ZnodePath};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::operation::Failure;
 
 use super::RepositorySource;
-use crate::git::{EntryChange, ReadLimits};
+use crate::git::{EntryChange, ReadLimits, SETTINGS_FILE};
 
 /// The most files that are read to find schemas.
 const SCHEMAS_READ_MAX: usize = 500;
 
 /// The edits below the directory of the tree files.
 pub struct EditedFiles {
+    /// The names of the added, modified and removed files.
+    pub names: Vec<String>,
     /// The modified files whose names a Solr schema can have.
     pub possible_schemas: Vec<SourceFile>,
 }
 
 impl EditedFiles {
+    /// Returns whether an edited file, other than a repository file, is mounted within a subtree.
+    pub fn has_any_within(&self, subtree: &ZnodePath, mounts: &[Mount]) -> bool {
+        let sources = mounts.iter().filter_map(|mount| {
+            let from = Path::new(&mount.from);
+            let mut source = from.strip_prefix(".").unwrap_or(from).to_owned();
+            source.extend(subtree.names().skip(mount.at.names().count()));
+            (subtree.is_within(&mount.at) || mount.at.is_within(subtree)).then_some(source)
+        });
+        let sources: Vec<PathBuf> = sources.collect();
+        let mut files = self
+            .names
+            .iter()
+            .map(Path::new)
+            .filter(|file| !file.ends_with(SETTINGS_FILE));
+        files.any(|file| sources.iter().any(|source| file.starts_with(source)))
+    }
+
     /// Compares two fetched commits.
     ///
     /// # Errors
@@ -40,6 +61,10 @@ impl EditedFiles {
             .filter(|entry| entry.text().ends_with(".xml") || entry.text().ends_with("managed-schema"));
         let candidates = candidates.take(SCHEMAS_READ_MAX).collect();
         Ok(EditedFiles {
+            names: changes
+                .iter()
+                .map(|change| change.entry.text().to_owned())
+                .collect(),
             possible_schemas: mirror.contents(new, candidates, limits).unwrap_or_default(),
         })
     }

@@ -88,6 +88,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherBranch { .. }
         | Blocker::ConfigsetInUse(_)
         | Blocker::BreaksIndex(_)
+        | Blocker::Unloadable(_)
         | Blocker::TooLargeForSolr(_)
         | Blocker::OtherCluster(_)
         | Blocker::Protected { .. } => Vec::new(),

@@ -273,6 +273,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Protected { .. } => "protected",
         Blocker::NoFiles { .. } => "no-files",
         Blocker::SkippedFile { .. } => "skipped-file",
+        Blocker::Unloadable(_) => "unloadable",
         Blocker::OtherBranch { .. } => "other-branch",
         Blocker::ConfigsetInUse(_) => "configset-in-use",
         Blocker::OtherCluster(_) => "other-cluster",

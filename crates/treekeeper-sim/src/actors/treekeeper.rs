@@ -199,6 +199,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::Protected { .. }
             | Blocker::ConfigsetInUse(_)
             | Blocker::BreaksIndex(_)
+            | Blocker::Unloadable(_)
             | Blocker::TooLargeForSolr(_)
             | Blocker::OtherCluster(_)
             | Blocker::NoFiles { .. }

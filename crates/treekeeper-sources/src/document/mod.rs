@@ -84,6 +84,13 @@ impl SyntaxError {
         let message = message.into();
         SyntaxError { at, message }
     }
+
+    /// Returns whether the document exceeds our limits for entities, and so may be well-formed.
+    pub fn is_of_limits(&self) -> bool {
+        ["its entities", "the document declares"]
+            .iter()
+            .any(|start| self.message.starts_with(start))
+    }
 }
 
 impl<'a> Document<'a> {

@@ -147,6 +147,9 @@ pub enum Blocker {
     /// The plan changes a Solr schema so that an index would refuse documents, or misread them.
     #[error("{}", _0.message)]
     BreaksIndex(SchemaFinding),
+    /// A commit under review makes a configset unloadable.
+    #[error("{}", _0.message)]
+    Unloadable(SchemaFinding),
     /// A file of a configset exceeds the `jute.maxbuffer` of a Solr node.
     #[error("{0}")]
     TooLargeForSolr(String),
@@ -263,6 +266,7 @@ impl Blocker {
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
             Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
+            Blocker::Unloadable(_) => Code::UNLOADABLE,
             Blocker::TooLargeForSolr(_) => Code::SOLR_BUFFER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
             Blocker::SkippedFile { .. } => Code::SKIPPED_FILE,
@@ -329,6 +333,7 @@ impl Blocker {
             }
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::Unloadable(_) => LiftBlocker::Unloadable,
             Blocker::TooLargeForSolr(_) => LiftBlocker::SolrBuffer,
             // Solr could not say which fields its indexes hold.
             Blocker::BreaksIndex(finding) if finding.is_unconfirmed => {

@@ -210,14 +210,20 @@ impl ChangedConfigsets {
             let before = deployed
                 .map(|tree| FileSet::of_desired(tree, path))
                 .unwrap_or_default();
+            let after = FileSet::of_desired(desired, path);
             // A mount that does not trim can lay a schema over a configset that git lacks.
-            let is_configset =
-                live.find(&path.join(CONFIG_FILE)).is_some() || before.0.values().any(|data| is_schema(data));
-            if loses.is_none() && is_configset {
-                let mut check =
-                    SchemaCheck::new(path, &before, &FileSet::of_desired(desired, path), rules.secret);
+            let is_configset = |files: &FileSet| {
+                files.0.contains_key(CONFIG_FILE) || files.0.values().any(|data| is_schema(data))
+            };
+            if loses.is_some() {
+                continue;
+            }
+            if live.find(&path.join(CONFIG_FILE)).is_some() || is_configset(&before) {
+                let mut check = SchemaCheck::new(path, &before, &after, rules.secret);
                 check.is_allowed = rules.allows_reindex(path);
                 checks.push(check);
+            } else if is_configset(&after) {
+                checks.push(SchemaCheck::of_added(path, &after, rules.secret));
             }
         }
         checks

@@ -149,10 +149,13 @@ impl<'a> Loader<'a> {
             // The parser's other messages can quote a secret.
             return Err(
                 match Document::new(expanded.text.as_bytes(), Format::Xml).check() {
-                    Err(error) if error.message.starts_with("its entities") => {
-                        format!("is not read, because {}", error.message)
+                    Err(error) if error.is_of_limits() => format!("is not read, because {}", error.message),
+                    checked => {
+                        self.xml
+                            .malformed
+                            .extend(checked.err().map(|error| expanded.origin(error.at).0.to_string()));
+                        "is not well-formed XML".to_owned()
                     }
-                    _ => "is not well-formed XML".to_owned(),
                 },
             );
         };

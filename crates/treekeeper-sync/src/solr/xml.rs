@@ -19,6 +19,8 @@ pub(super) struct Xml {
     /// Whether it may include other files too.
     pub may_include_more: bool,
     pub gaps: Gaps,
+    /// The files with a syntax error that no missing DTD explains.
+    pub malformed: BTreeSet<String>,
 }
 
 /// The reasons why parts of a document are unknown, each with the data of that part if there is any.

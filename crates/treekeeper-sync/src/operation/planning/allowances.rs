@@ -118,7 +118,7 @@ impl<'a> Deployment<'a> {
         for finding in &mut findings {
             let name = ZnodePath::spelled(&finding.configset).name().to_owned();
             let needed = Allowed::Reindex(name.clone());
-            if finding.blocks {
+            if finding.breaks_index() {
                 finding.unused_allowances = self.explain(needed, receipt);
             } else if self.redaction.is_some() && finding.kind == FindingKind::Index {
                 // A snapshot has no indexes, so the finding blocks only the real sync.

@@ -14,7 +14,8 @@ use crate::operation::run::{End, Run};
 use crate::operation::{Failure, Receipt};
 use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
-    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, abridged, layout,
+    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaFinding, abridged,
+    layout,
 };
 
 /// The result of checking a plan against Solr's collections.
@@ -180,8 +181,9 @@ impl SolrCheck {
         let mut reindexed = Vec::new();
         for schema in take(&mut effect.schemas) {
             let mut findings = schema.findings(indexes);
-            if schema.is_allowed && findings.iter().any(|finding| finding.blocks) {
-                findings.iter_mut().for_each(|finding| finding.blocks = false);
+            if schema.is_allowed && findings.iter().any(SchemaFinding::breaks_index) {
+                let lifted = findings.iter_mut().filter(|finding| finding.breaks_index());
+                lifted.for_each(|finding| finding.blocks = false);
                 reindexed.push(schema.configset.name().to_owned());
                 for owed in &mut effect.owed {
                     owed.awaits_reindex |= owed.configset == schema.configset;
@@ -203,9 +205,14 @@ impl SolrCheck {
         let broken = self.effect.broken.iter().cloned().map(Blocker::ConfigsetInUse);
         let findings = receipt.schema_findings.iter().filter(|finding| finding.blocks);
         let oversized = self.oversized.iter().cloned().map(Blocker::TooLargeForSolr);
-        broken
-            .chain(oversized)
-            .chain(abridged(findings).into_iter().map(Blocker::BreaksIndex))
+        let findings = abridged(findings).into_iter().map(|finding| {
+            if finding.breaks_index() {
+                Blocker::BreaksIndex(finding)
+            } else {
+                Blocker::Unloadable(finding)
+            }
+        });
+        broken.chain(oversized).chain(findings)
     }
 }
 

@@ -7,11 +7,12 @@ use treekeeper_model::{SecretPaths, ZnodePath, listed, printable};
 
 use super::comparison::Comparison;
 use super::finding::{
-    FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange, SchemaFinding,
+    Effect, FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange,
+    SchemaFinding,
 };
 use super::index::Indexes;
 use super::resources::Resources;
-use super::unjudged;
+use super::{load, unjudged};
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
 use crate::solr::configsets::ConfigsetUsers;
@@ -30,13 +31,16 @@ pub struct SchemaCheck {
     pub users: ConfigsetUsers,
     /// Whether a change that breaks an index is refused.
     pub may_block: bool,
-    /// Whether such a change is refused although no index is known, as if one held every field.
+    /// Whether such a change is refused although no index is known, as if one held every field. So is a configset
+    /// that Solr cannot load.
     pub assumes_index: bool,
     /// Whether an override lifts that refusal.
     pub is_allowed: bool,
     /// The handlers of the collections whose configuration or schema has changed, by the files that they name.
     pub(in crate::solr) handlers: BTreeMap<OwnFiles, HandlerTests>,
     comparisons: Vec<Comparison>,
+    /// The new faults that keep Solr from loading the configset. A sync leaves them to Solr's own verdict.
+    load_faults: BTreeSet<SchemaChange>,
     /// The labels of the changes that no rule covers.
     unjudged: BTreeSet<String>,
     /// Whether a part of a schema is decrypted, so that findings must not quote it.
@@ -52,7 +56,18 @@ impl SchemaCheck {
         secret: &SecretPaths,
     ) -> SchemaCheck {
         let [before, after] = [before, after].map(|files| Documents::of(files.clone(), []));
-        SchemaCheck::of(configset, [&before, &after], &ConfigsetUsers::default(), secret)
+        let mut check = SchemaCheck::of(configset, [&before, &after], &ConfigsetUsers::default(), secret);
+        check.load_faults = load::new_faults([&before, &after], |file| secret.has(&path_of(configset, file)));
+        check
+    }
+
+    /// Checks only whether Solr can load a configset that has no earlier version.
+    pub fn of_added(configset: &ZnodePath, files: &FileSet, secret: &SecretPaths) -> SchemaCheck {
+        SchemaCheck {
+            comparisons: Vec::new(),
+            unjudged: BTreeSet::new(),
+            ..SchemaCheck::new(configset, &FileSet::default(), files, secret)
+        }
     }
 
     /// Compares each configuration and schema that one of the `users` has, or may have.
@@ -70,6 +85,7 @@ impl SchemaCheck {
             is_allowed: false,
             handlers: BTreeMap::new(),
             comparisons: Vec::new(),
+            load_faults: BTreeSet::new(),
             unjudged: BTreeSet::new(),
             is_secret: false,
         };
@@ -137,6 +153,17 @@ impl SchemaCheck {
             }
         }
 
+        // A fault also explains why its field has changed, and why other parts cannot be judged.
+        let faulty: BTreeSet<&str> = self.load_faults.iter().map(|fault| &*fault.subject).collect();
+        if !faulty.is_empty() {
+            held.retain(|change, _| change.effect != Effect::Unknown && !faulty.contains(&*change.subject));
+            held.extend(
+                self.load_faults
+                    .iter()
+                    .map(|fault| (fault.clone(), Holders::default())),
+            );
+        }
+
         // Fields with the same effect, cause and holders share one finding.
         let mut groups: BTreeMap<(SchemaChange, Holders), Vec<String>> = BTreeMap::new();
         for (mut change, holders) in held {
@@ -172,13 +199,18 @@ impl SchemaCheck {
                 if users.is_empty() { &unnamed } else { &users },
             );
             let message = format!("{}: {cause}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
+            let is_unloadable = self
+                .load_faults
+                .iter()
+                .any(|fault| fault.cause == cause && fields.contains(&fault.subject));
+            let breaks_index = (self.assumes_index || (self.may_block && !holders.is_empty()))
+                && !is_assumed
+                && effect.kind() == FindingKind::Index;
             findings.push(SchemaFinding {
                 configset: self.configset.as_str().to_owned(),
                 kind: effect.kind(),
                 is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
-                blocks: (self.assumes_index || (self.may_block && !holders.is_empty()))
-                    && !is_assumed
-                    && effect.kind() == FindingKind::Index,
+                blocks: breaks_index || (self.assumes_index && is_unloadable),
                 collections: evidence.map_or(users, Holders::all),
                 message: printable(&message).into_owned(),
                 unused_allowances: Vec::new(),
@@ -191,7 +223,7 @@ impl SchemaCheck {
     }
 
     fn not_checked(&self) -> Option<SchemaFinding> {
-        if self.unjudged.is_empty() {
+        if self.unjudged.is_empty() || !self.load_faults.is_empty() {
             return None;
         }
         // Files come last, since a directory of templates can fill the line.

@@ -105,6 +105,11 @@ pub(super) struct Holders {
 }
 
 impl SchemaFinding {
+    /// Returns whether the finding blocks, and a reindex would resolve it.
+    pub fn breaks_index(&self) -> bool {
+        self.blocks && self.kind == FindingKind::Index
+    }
+
     /// Returns whether this is the note that names the changes which no rule covers.
     pub fn is_note(&self) -> bool {
         self.change == NOT_CHECKED

@@ -2,6 +2,7 @@
 //!
 //! `definition` reads a schema into the effective properties of its fields, and `changes` compares two of them.
 //! `contradictions` finds what one version shows to be wrong, and `unjudged` names every change that no rule covers.
+//! `load` has the faults that fail a review.
 //! `check` turns all that into findings, with the help of the collections' segments if Solr can be asked.
 
 mod analyzer;
@@ -15,6 +16,7 @@ mod field;
 mod finding;
 mod form;
 mod index;
+mod load;
 mod parameters;
 mod resources;
 #[cfg(test)]

@@ -8,6 +8,8 @@ use treekeeper_model::{SecretPaths, ZnodePath};
 
 use super::index::Index;
 use super::{Indexes, SchemaCheck};
+use crate::solr::ConfigsetUsers;
+use crate::solr::documents::Documents;
 use crate::solr::xml::FileSet;
 
 const TYPES: &str = "<fieldType name='string' class='solr.StrField'/><fieldType name='own' class='com.example.Own'/>
@@ -36,7 +38,9 @@ fn include(href: &str) -> String {
 }
 
 fn check(before: &FileSet, after: &FileSet, secret: &SecretPaths) -> SchemaCheck {
-    let mut check = SchemaCheck::new(&ZnodePath::fixed("/configs/shop"), before, after, secret);
+    let [before, after] = [before, after].map(|files| Documents::of(files.clone(), []));
+    let configset = ZnodePath::fixed("/configs/shop");
+    let mut check = SchemaCheck::of(&configset, [&before, &after], &ConfigsetUsers::default(), secret);
     check.users.collections = vec!["products".to_owned()];
     check.may_block = true;
     check

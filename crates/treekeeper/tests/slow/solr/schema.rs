@@ -310,3 +310,75 @@ fn schema_findings_match_the_behavior_of_solr_9() {
 fn schema_findings_match_the_behavior_of_solr_10() {
     check_all(SOLR_10);
 }
+
+/// Whether Solr loads the files after a replacement in them. The review must fail exactly if it does not.
+const LOAD_CASES: &str = "\
+no  | <!--S--> => <field name='new' type='strng'/>
+no  | <!--S--> => <field name='new'/>
+no  | <!--S--> => <field type='key'/>
+no  | <!--S--> => <field name='sku' type='key'/>
+no  | <!--S--> => <field name='new' type='key'>
+no  | </schema> => </schema>>>>>>>> main
+no  | <schema name => \t<?xml version='1.0'?><schema name
+no  | <!--S--> => <!-- a -- b -->
+no  | <!--S--> => <dynamicField name='*_x'/>
+no  | <!--S--> => <dynamicField name='x' type='key'/>
+no  | <!--S--> => <dynamicField name='*x*' type='key'/>
+no  | <!--S--> => <dynamicField name='*_x' type='key'/><dynamicField name='*_x' type='key'/>
+no  | <!--S--> => <fieldType name='new'/>
+no  | <!--S--> => <fieldType class='solr.StrField'/>
+no  | <!--S--> => <fieldType name='keyword' class='solr.StrField'/>
+no  | <!--S--> => <copyField source='sku'/>
+no  | <!--S--> => <copyField source='skus' dest='all'/>
+no  | <!--S--> => <copyField source='sku' dest='none'/>
+no  | <!--S--> => <copyField source='sku' dest='id'/>
+no  | >id</uniqueKey> => >none</uniqueKey>
+no  | 'id' type='key' => 'id' type='key' multiValued='true'
+no  | 'id' type='key' => 'id' type='key' default='1'
+no  | 'id' type='key' => 'id' type='plong'
+no  | <!--C--> => <query>
+no  | <!--C--> => <requestHandler name='/new'/>
+no  | <!--C--> => <requestHandler class='solr.SearchHandler'/>
+no  | <!--C--> => <searchComponent name='new'/>
+no  | <!--C--> => <searchComponent class='solr.TermsComponent'/>
+yes | <!--C--> => <requestHandler name='/new' class='solr.SearchHandler' enable='false'/>
+yes | <!--S--> => <dynamicField name='*' type='key'/>
+yes | <!--S--> => <copyField source='s*' dest='all'/>
+yes | <!--S--> => <fields><field name='new' type='key'/></fields>
+yes | <!--S--> => <fieldtype name='new' class='solr.StrField'/><field name='new' type='new'/>";
+
+fn check_loads(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    solr.open_shop(1);
+    let shop = Shop::adopt(&connect, |_| String::new());
+    // The rule that `init` writes would refuse malformed XML first.
+    let settings = "[[mount]]\nat = '/configs/shop'\nfrom = 'solr/configs/shop'\nlayout = 'files'\ndirectory_files = true\n";
+    fs::write(shop.repository.path().join("treekeeper.toml"), settings).unwrap();
+
+    let mut wrong = Vec::new();
+    for case in LOAD_CASES.lines() {
+        let (expected, replacement) = case.split_once(" | ").unwrap();
+        let (from, to) = replacement.split_once(" => ").unwrap();
+        commit(&shop, "string", str::to_owned);
+        commit(&shop, "string", |text| text.replace(from, to));
+
+        let review = shop
+            .treekeeper
+            .run_in(&shop.repository.path(), &["plan", "--base", "HEAD~", "--check"]);
+        shop.treekeeper.run(&["sync"]).expect(0);
+        let reloaded = solr.try_ask("admin/collections?action=RELOAD&name=products", "");
+
+        let loads = expected.trim() == "yes";
+        if reloaded.is_ok() != loads || review.stderr.contains("TK1035") == loads {
+            wrong.push(format!("{case}: loaded {}\n{}", reloaded.is_ok(), review.stderr));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn review_fails_for_the_files_that_solr_cannot_load() {
+    check_loads(SOLR_9);
+    check_loads(SOLR_10);
+}

@@ -71,3 +71,118 @@ fn other_programs_schemas_are_not_reported() {
     );
     assert!(!request.printed("--check", 0).contains("warning"));
 }
+
+const CONFIG: &str = "<config><schemaFactory class='ClassicIndexSchemaFactory'/><!--more--></config>";
+
+/// Returns a pull request from one schema and configuration to another, with these further settings.
+fn edited(settings: &str, [old, new]: [[&str; 2]; 2]) -> PullRequest {
+    let mounts = mount("/configs", "solr");
+    let more = format!("{mounts}{settings}");
+    let files = |settings, [schema, config]: [_; 2]| {
+        [
+            ("treekeeper.toml", settings),
+            ("solr/shop/schema.xml", schema),
+            ("solr/shop/solrconfig.xml", config),
+        ]
+    };
+    PullRequest::new(&files(&*mounts, old), &files(&*more, new))
+}
+
+fn with(more: &str) -> String {
+    SCHEMA.replace("<!--more-->", more)
+}
+
+#[test]
+fn check_refuses_a_configset_that_solr_cannot_load() {
+    let mut reasons = String::new();
+    for [schema, config] in [
+        [&*with("<field name='shelf' type='strng'/>"), CONFIG],
+        [&SCHEMA.replace("type='pint'", "type='pnit'"), CONFIG],
+        [&SCHEMA.replace("type='pint'", ""), CONFIG],
+        [&with("<field name='shelf'"), CONFIG],
+        [&format!("{SCHEMA}\n>>>>>>> main"), CONFIG],
+        ["", CONFIG],
+        [SCHEMA, "<config>\n<query></config>"],
+    ] {
+        let request = edited(
+            "[[allow]]\nreindex = 'shop'\nreason = 'any'\n",
+            [[SCHEMA, CONFIG], [schema, config]],
+        );
+        request.plan("--check").expect(3);
+        reasons += &format!("{}\n", request.json("--check")["reasons"]);
+        assert!(request.printed("", 0).contains("Solr would fail to load"));
+    }
+    insta::assert_snapshot!(reasons, @r#"
+    ["shelf: of the undefined type strng. Solr would fail to load a collection of shop."]
+    ["price: of the undefined type pnit. Solr would fail to load a collection of shop."]
+    ["price: defined without a type. Solr would fail to load a collection of shop."]
+    ["schema.xml: not well-formed XML at line 3. Solr would fail to load a collection of shop."]
+    ["schema.xml: not well-formed XML at line 4. Solr would fail to load a collection of shop."]
+    ["schema.xml: not well-formed XML at line 1. Solr would fail to load a collection of shop."]
+    ["solrconfig.xml: not well-formed XML at line 2. Solr would fail to load a collection of shop."]
+    "#);
+}
+
+#[test]
+fn unloadable_configset_gets_no_allow_entry() {
+    let request = edited(
+        "",
+        [
+            [SCHEMA, CONFIG],
+            [&SCHEMA.replace("type='pint'", "type='pnit'"), CONFIG],
+        ],
+    );
+    for format in ["text", "markdown", "json"] {
+        let output = request.printed(&format!("--check --format {format}"), 3);
+        assert!(
+            output.contains("TK1035") && !output.contains("reindex"),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn fault_that_is_uncertain_or_older_than_the_commit_passes() {
+    let undefined = "<field name='shelf' type='strng'/>";
+    let include = "<xi:include xmlns:xi='http://www.w3.org/2001/XInclude' href='types.xml'/>";
+    let stop = "<fieldType name='t' class='solr.TextField'><analyzer><filter name='stop' words='a.txt'/></analyzer></fieldType>";
+    for (old, new) in [
+        ("", stop),
+        ("", &format!("{include}{undefined}")),
+        ("", "<field name='shelf' type='${shelf.type:strng}'/>"),
+        (undefined, &format!("{undefined}<field name='size' type='pint'/>")),
+        ("<field", "\n<field"),
+        ("<field", undefined),
+    ] {
+        edited("", [[&with(old), CONFIG], [&with(new), CONFIG]])
+            .plan("--check")
+            .expect(0);
+    }
+}
+
+#[test]
+fn added_configset_must_load_unless_the_base_has_its_files() {
+    let settings = mount("/configs", "solr");
+    let settings = ("treekeeper.toml", &*settings);
+    let broken = with("<field name='shelf' type='strng'/>");
+    let broken = ("solr/shop/schema.xml", &*broken);
+    let sound = ("solr/till/schema.xml", SCHEMA);
+
+    let added = PullRequest::new(&[settings, sound], &[settings, sound, broken]);
+    added.plan("--check").expect(3);
+
+    let mounted = PullRequest::new(&[sound, broken], &[settings, sound, broken]);
+    assert!(
+        mounted
+            .printed("--check", 0)
+            .contains("warning: shelf: of the undefined type")
+    );
+}
+
+#[test]
+fn file_that_a_rule_calls_invalid_keeps_its_exit_code() {
+    let rule = "[[validate]]\npaths = ['/configs/**/*.xml']\nformat = 'xml'\n";
+    edited(rule, [[SCHEMA, CONFIG], ["<schema>", CONFIG]])
+        .plan("--check")
+        .expect(1);
+}

@@ -15,6 +15,7 @@ use treekeeper_sync::solr;
 
 use super::schemas;
 use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
+use crate::files::file_error::FileError;
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 
@@ -70,6 +71,9 @@ impl TreeFiles {
                 read.directory = Some(common_root);
             }
             _ => {
+                for path in paths {
+                    path.metadata().map_err(|error| FileError::reading(path, error))?;
+                }
                 return Err(Problem::usage(
                     "pass either files or directories, not both; directories are layered in order",
                 ));

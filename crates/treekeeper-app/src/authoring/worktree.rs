@@ -64,7 +64,7 @@ impl Worktree {
 /// Returns the directories that a command in this absolute directory works on, the lowest layer first.
 ///
 /// `configured` is the value of `git.path`.
-pub(super) fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
+pub fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
     let (layers, own) = candidates(configured, directory);
     own.map_or(layers, |own| vec![own.to_owned()])
 }
@@ -73,14 +73,20 @@ pub(super) fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
 /// repository file, if it replaces them.
 pub(super) fn candidates<'a>(configured: &str, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
     let top = git::top_of_clone(directory).unwrap_or(directory);
-    let layers: Vec<PathBuf> = configured
-        .split(':')
-        .map(|layer| top.join(layer).components().collect())
-        .collect();
+    let layers = configured_layers(configured, directory);
     // The top of the clone never replaces a configured subdirectory.
     let own = nearest_tree(directory)
         .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
     (layers, own)
+}
+
+/// Returns the configured layers in the clone of an absolute directory, or without a clone in that directory.
+pub fn configured_layers(configured: &str, directory: &Path) -> Vec<PathBuf> {
+    let top = git::top_of_clone(directory).unwrap_or(directory);
+    let layers = configured.split(':');
+    layers
+        .map(|layer| top.join(layer).components().collect())
+        .collect()
 }
 
 /// Refuses a sparse checkout that lacks files of a layer or its mounts, since the plan would delete their znodes.

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::validate::TreeFiles;
-use treekeeper_app::authoring::worktree::nearest_tree;
+use treekeeper_app::authoring::worktree;
+use treekeeper_app::settings::Settings;
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
@@ -43,7 +44,7 @@ pub struct ValidateArgs {
     #[arg(long, value_name = "FORMAT")]
     format: Option<FormatArg>,
     /// Tree files and the repository file, or their directory; several directories are layered in order
-    /// [default: the nearest directory with such files, from the current directory up to the clone's root]
+    /// [default: the layers of --path, or the nearest directory with such files, up to the clone's root]
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -60,11 +61,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     };
 
     let settings = global.settings_without_cluster()?;
-    let paths = if options.paths.is_empty() {
-        vec![default_directory()]
-    } else {
-        options.paths.clone()
-    };
+    let paths = paths(global, options, &settings);
     let files = TreeFiles::read(&paths, &settings.read_limits())?;
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
@@ -113,12 +110,47 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     Ok(if found.is_empty() { Exit::Done } else { Exit::Error })
 }
 
-/// Returns the directory to check as a relative path, so that diagnostics stay short.
-fn default_directory() -> PathBuf {
-    let here = std::env::current_dir().unwrap_or_default();
-    let below = nearest_tree(&here).and_then(|tree| here.strip_prefix(tree).ok());
-    match below.map_or(0, |below| below.components().count()) {
-        0 => PathBuf::from("."),
-        levels => std::iter::repeat_n("..", levels).collect(),
+/// Returns the files or the layers to check.
+fn paths(global: &Global, options: &ValidateArgs, settings: &Settings) -> Vec<PathBuf> {
+    let has_flag = !global.path.is_empty();
+    let names_only_here = has_flag && options.paths == [Path::new(".")];
+    if !options.paths.is_empty() && !names_only_here {
+        if has_flag {
+            say::warning("--path is ignored, because the arguments name the files to check");
+        }
+        return options.paths.clone();
     }
+
+    let here = std::env::current_dir().unwrap_or_default();
+    let configured = settings.meaning().path;
+    let mut layers = worktree::configured_layers(&configured, &here);
+    // The layers of the machine configuration may be those of another repository.
+    if !has_flag {
+        let nearest = worktree::nearest_tree(&here).unwrap_or(&here);
+        layers = worktree::layers_at(&configured, &here);
+        if configured == "." || !layers.iter().any(|layer| layer.is_dir()) {
+            layers = vec![nearest.to_owned()];
+        }
+    }
+    relative(&layers, &here)
+}
+
+/// Returns directories relative to the working directory, so that diagnostics stay short.
+fn relative(directories: &[PathBuf], here: &Path) -> Vec<PathBuf> {
+    // All begin with the same `..`, so that they still show their common ancestor.
+    let holds_all = |above: &Path| directories.iter().all(|directory| directory.starts_with(above));
+    let mut ancestors = here.ancestors().enumerate();
+    let Some((levels, common)) = ancestors.find(|(_, above)| holds_all(above)) else {
+        return directories.to_vec();
+    };
+
+    let spelled = |directory: &PathBuf| {
+        let mut path: PathBuf = std::iter::repeat_n("..", levels).collect();
+        path.extend(directory.strip_prefix(common).unwrap_or(directory));
+        if path.as_os_str().is_empty() {
+            path.push(".");
+        }
+        path
+    };
+    directories.iter().map(spelled).collect()
 }

@@ -8,6 +8,7 @@ use std::fs;
 use insta::assert_snapshot;
 
 use super::sarif::sarif;
+use crate::support::repository::Repository;
 use crate::support::treekeeper::Treekeeper;
 
 /// Two files of one name in two directories, with one fault each and one that they share.
@@ -195,8 +196,8 @@ fn validate_help_matches_snapshot() {
     Arguments:
       [PATH]...
               Tree files and the repository file, or their directory; several directories are layered in
-              order [default: the nearest directory with such files, from the current directory up to
-              the clone's root]
+              order [default: the layers of --path, or the nearest directory with such files, up to the
+              clone's root]
 
     Options:
           --format <FORMAT>
@@ -321,4 +322,51 @@ fn invalid_settings_are_reported_with_their_position() {
     assert_snapshot!(result["locations"][0]["physicalLocation"], @r#"{"artifactLocation":{"uri":"trees/treekeeper.toml","uriBaseId":"%SRCROOT%"},"region":{"endColumn":28,"startColumn":18,"startLine":2}}"#);
     let rule = usize::try_from(result["ruleIndex"].as_u64().unwrap()).unwrap();
     assert_eq!(log["runs"][0]["tool"]["driver"]["rules"][rule]["id"], "TK1110");
+}
+
+#[test]
+fn validate_reads_the_layers_of_the_path_option() {
+    let repository = Repository::new();
+    repository.commit(&[
+        ("shop.zk", "/shop\n"),
+        ("prod/shop.zk", "/shop\n  workers =\n"),
+        ("docs/README", ""),
+    ]);
+    let run = |directory: &str, command: &str| {
+        let arguments: Vec<&str> = command.split(' ').collect();
+        Treekeeper::offline().run_in(&repository.path().join(directory), &arguments)
+    };
+
+    run(".", "validate").expect(0);
+    for (directory, command) in [
+        (".", "validate --path . --path prod"),
+        (".", "validate . --path .:prod"),
+        ("docs", "validate --path . --path prod"),
+        ("prod", "validate --path . --path prod"),
+    ] {
+        let errors = run(directory, command).expect(1).stderr;
+        assert!(
+            errors.contains("prod/shop.zk:2"),
+            "{command} in {directory}: {errors}"
+        );
+    }
+    assert!(
+        run(".", "validate --path . --path prdo")
+            .expect(1)
+            .stderr
+            .contains("prdo")
+    );
+    assert!(
+        run(".", "validate shop.zk --path prod")
+            .expect(0)
+            .stderr
+            .contains("--path is ignored")
+    );
+
+    for (layers, status) in [(".:prod", 1), ("of-another-repository", 0)] {
+        let configured = Treekeeper::offline().with_environment("TREEKEEPER_GIT_PATH", layers);
+        configured
+            .run_in(&repository.path(), &["validate"])
+            .expect(status);
+    }
 }

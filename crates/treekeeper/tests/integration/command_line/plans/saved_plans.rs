@@ -255,7 +255,7 @@ fn apply_rejects_edited_or_invalid_plan_files() {
     hint: create a new plan with this release: `treekeeper plan --out newer.json`
     ");
     assert_snapshot!(run("half.json", &text[..100]), @"
-    error[TK1121]: cannot apply half.json: the file is not a plan written by `plan --out` (line 5, column 38)
+    error[TK1121]: cannot apply half.json: the file is not a plan written by `plan --out` (line 5, column 37)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(run("other.json", "{\"kind\":\"other\",\"schema\":1}"), @"

@@ -137,6 +137,11 @@ impl Problem {
     pub fn remedies(&self) -> &[Remedy] {
         &self.failure.remedies
     }
+
+    /// Returns the message with its code and its next steps.
+    pub fn failure(&self) -> &Failure {
+        &self.failure
+    }
 }
 
 impl fmt::Display for Problem {

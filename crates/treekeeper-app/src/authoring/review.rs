@@ -57,7 +57,9 @@ impl Review {
             Some(directory) => in_clone(settings, directory, request)?,
             None => in_remote(settings, request)?,
         };
-        let merge_base = local_commits::merge_base(&top, &base, &head).ok_or_else(|| {
+        let failed = |error| unreadable(&top, &error);
+        let merge_base = local_commits::merge_base(&top, &base, &head).map_err(failed)?;
+        let merge_base = merge_base.ok_or_else(|| {
             let message = format!("{} and {head:.12} have no common ancestor", quoted(request.base));
             with_fetch_hint(
                 Problem::error(message),
@@ -66,12 +68,6 @@ impl Review {
             )
         })?;
 
-        let failed = |error: WorktreeError| {
-            Problem::error(format!(
-                "cannot read {}: {error}",
-                printable(&top.to_string_lossy())
-            ))
-        };
         for commit in [&merge_base, &head] {
             local_commits::fetch_files(&top, commit).map_err(failed)?;
         }
@@ -131,16 +127,19 @@ fn in_clone(settings: &Settings, directory: &Path, request: &ReviewRequest<'_>) 
     })?;
     // A CI job's clone has no local branches.
     let resolve = |name: &str| {
-        let commit = local_commits::resolve(top, name)
-            .or_else(|| local_commits::resolve(top, &format!("origin/{name}")));
-        commit.ok_or_else(|| {
-            let problem = Problem::error(format!("the clone has no commit, tag or branch {}", quoted(name)));
-            with_fetch_hint(
-                problem,
-                top,
-                "check the name, or fetch it with `git fetch origin`",
-            )
-        })
+        for spelling in [name, &format!("origin/{name}")] {
+            if let Some(commit) =
+                local_commits::resolve(top, spelling).map_err(|error| unreadable(top, &error))?
+            {
+                return Ok(commit);
+            }
+        }
+        let problem = Problem::error(format!("the clone has no commit, tag or branch {}", quoted(name)));
+        Err(with_fetch_hint(
+            problem,
+            top,
+            "check the name, or fetch it with `git fetch origin`",
+        ))
     };
     let (_, own) = candidates(&settings.meaning().path, &absolute);
     let path = own.and_then(|own| own.strip_prefix(top).ok());
@@ -167,6 +166,13 @@ fn in_remote(settings: &Settings, request: &ReviewRequest<'_>) -> Result<Found, 
         path: None,
         top: repository.mirror().to_owned(),
     })
+}
+
+fn unreadable(top: &Path, error: &WorktreeError) -> Problem {
+    Problem::error(format!(
+        "cannot read {}: {error}",
+        printable(&top.to_string_lossy())
+    ))
 }
 
 fn with_fetch_hint(problem: Problem, top: &Path, otherwise: &'static str) -> Problem {

@@ -1,6 +1,7 @@
 //! The commits of a repository on this machine, which may be a shallow or partial clone.
 
 use std::path::Path;
+use std::process::Command;
 
 use treekeeper_model::Revision;
 
@@ -9,15 +10,29 @@ use super::text::escape;
 use super::worktree::{WorktreeError, git, is_partial_clone, run};
 
 /// Returns the commit that a name stands for, such as `origin/main` or `HEAD~1`.
-pub fn resolve(top: &Path, name: &str) -> Option<Revision> {
+///
+/// # Errors
+/// A failure of git, as in another user's clone.
+pub fn resolve(top: &Path, name: &str) -> Result<Option<Revision>, WorktreeError> {
     let name = format!("{name}^{{commit}}");
-    let id = run(git(top).args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]));
-    Revision::parse(&id.ok()?)
+    commit_of(git(top).args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]))
 }
 
 /// Returns the best common ancestor of two commits, if the repository has one.
-pub fn merge_base(top: &Path, one: &Revision, other: &Revision) -> Option<Revision> {
-    Revision::parse(&run(git(top).args(["merge-base", one.as_str(), other.as_str()])).ok()?)
+///
+/// # Errors
+/// A failure of git.
+pub fn merge_base(top: &Path, one: &Revision, other: &Revision) -> Result<Option<Revision>, WorktreeError> {
+    commit_of(git(top).args(["merge-base", one.as_str(), other.as_str()]))
+}
+
+/// Runs a command that prints a commit, and fails silently if there is none.
+fn commit_of(git: &mut Command) -> Result<Option<Revision>, WorktreeError> {
+    match run(git) {
+        Ok(id) => Ok(Revision::parse(&id)),
+        Err(WorktreeError::Git(message)) if message.is_empty() => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 /// Returns the subject of a commit; safe to print.

@@ -356,9 +356,12 @@ fn output(git: &mut Command) -> Result<Vec<u8>, WorktreeError> {
     let output = git.output()?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
-        return Err(WorktreeError::Git(escape(
-            &stderr.lines().collect::<Vec<_>>().join("; "),
-        )));
+        let lines: Vec<&str> = stderr
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty())
+            .collect();
+        return Err(WorktreeError::Git(escape(&lines.join("; ").replace(":; ", ": "))));
     }
     Ok(output.stdout)
 }

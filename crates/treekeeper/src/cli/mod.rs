@@ -51,7 +51,9 @@ use std::process::ExitCode;
 use arguments::Arguments;
 use clap::CommandFactory;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_core::report::markdown;
 use treekeeper_model::{printable, unprintable};
+use treekeeper_sync::operation::Failure;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {
@@ -71,9 +73,11 @@ pub fn main() -> ExitCode {
     let done = process_limits::set().and_then(|()| command.run(&global, Arguments::command));
     let exit = done.unwrap_or_else(|problem| {
         say::problem(&problem);
+        // Ignore a write error: it is the problem that was just reported.
         if wants_json() {
-            // Ignore a write error: it is the problem that was just reported.
             let _ = stdout::print_json(&problem.reply_for(&hints::reader()));
+        } else if wants_format("markdown") {
+            print_comment(problem.failure());
         }
         Exit::from(problem.kind)
     });
@@ -82,12 +86,19 @@ pub fn main() -> ExitCode {
 
 /// Returns whether JSON output was requested; this works even if the command line does not parse.
 fn wants_json() -> bool {
+    std::env::args_os().any(|one| one == "--json") || wants_format("json")
+}
+
+fn wants_format(name: &str) -> bool {
     let arguments: Vec<_> = std::env::args_os().collect();
-    let is_format = |pair: &[std::ffi::OsString]| pair[0] == "--format" && pair[1] == "json";
-    arguments
-        .iter()
-        .any(|one| one == "--json" || one == "--format=json")
-        || arguments.windows(2).any(is_format)
+    let joined = format!("--format={name}");
+    let is_format = |pair: &[std::ffi::OsString]| pair[0] == "--format" && pair[1] == name;
+    arguments.iter().any(|one| *one == *joined) || arguments.windows(2).any(is_format)
+}
+
+/// Prints a failure as a comment, since a CI job posts its standard output however the command ends.
+fn print_comment(failure: &Failure) {
+    let _ = stdout::print_bytes(markdown::without_plan(failure, &hints::reader()).as_bytes());
 }
 
 /// Prints clap's output: help, the version, or a usage error.
@@ -105,6 +116,9 @@ fn answer(error: &clap::Error) -> ExitCode {
     }
     if wants_json() {
         let _ = stdout::print_json(&reply::of_usage(error));
+    } else if wants_format("markdown") && std::env::args_os().any(|one| one == "plan") {
+        let cause = text.lines().take_while(|line| !line.is_empty()).map(str::trim);
+        print_comment(&Failure::new(Vec::from_iter(cause).join(" ")));
     }
     ExitCode::from(Exit::Usage as u8)
 }

@@ -95,7 +95,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
 }
 
 /// Returns the comment for a plan that could not be started.
-pub(crate) fn without_plan(failure: &Failure, reader: &Invocation) -> String {
+pub fn without_plan(failure: &Failure, reader: &Invocation) -> String {
     let mut out = String::new();
     failed("There is no plan.", failure, reader, &mut out);
     out

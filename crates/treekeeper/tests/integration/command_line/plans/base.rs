@@ -372,3 +372,39 @@ fn changed_encrypted_file_is_a_difference() {
         request.plan("--exit-code").expect(status);
     }
 }
+
+#[test]
+fn error_of_git_is_passed_on() {
+    let mut request = more_threads();
+    request.treekeeper = request
+        .treekeeper
+        .with_environment("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1");
+    let output = request.plan("--format markdown").expect(1);
+    for text in [output.stderr, output.stdout] {
+        assert!(
+            text.contains("dubious ownership") && text.contains("safe.directory"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn markdown_is_never_empty() {
+    let request = more_threads();
+    let repository = request.fixture.repository.path();
+    for (directory, options, status) in [
+        (&*repository, "--base missing", 1),
+        (&*repository, "--base main --config missing.toml", 1),
+        (&*repository, "--base main --path missing", 1),
+        (&*repository, "--base main --nonsense", 64),
+        (request.treekeeper.home(), "--base main", 64),
+    ] {
+        let output = request.plan_in(directory, &format!("{options} --format markdown"));
+        let comment = output.expect(status).stdout;
+        assert_eq!(
+            comment.matches("**There is no plan.**").count(),
+            1,
+            "{options}: {comment}"
+        );
+    }
+}

@@ -3,6 +3,7 @@
 mod ancestors;
 mod auth;
 mod canary;
+mod ci_jobs;
 mod contrib;
 mod documents;
 mod encrypted;

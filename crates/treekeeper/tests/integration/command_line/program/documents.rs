@@ -51,7 +51,7 @@ fn documented_commands_use_valid_arguments() {
 }
 
 #[test]
-fn documented_dev_server_script_succeeds() {
+fn documented_dev_server_script_fails_only_for_an_invalid_file() {
     let page = fs::read_to_string(root().join("docs/deploy/pull-requests.md")).unwrap();
     let (_, section) = page.split_once("## Test without Java").unwrap();
     let script = blocks("sh", section)[0]
@@ -59,20 +59,31 @@ fn documented_dev_server_script_succeeds() {
         // The test must not depend on the usual port.
         .replace("127.0.0.1:2181", "$(cut -d ' ' -f 4 server.log)");
     let directory = tempfile::tempdir().unwrap();
-    std::os::unix::fs::symlink(root().join("examples"), directory.path().join("examples")).unwrap();
+    let examples = directory.path().join("examples");
+    fs::create_dir(&examples).unwrap();
     let programs = Path::new(env!("CARGO_BIN_EXE_treekeeper")).parent().unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
-    let output = Command::new("sh")
-        .args(["-ec", &script])
-        .current_dir(directory.path())
-        .env("PATH", path)
-        .env("HOME", directory.path())
-        .output()
-        .unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{errors}");
-    let tree = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(tree.lines().any(|line| line == "/queues"), "{tree}");
+    let run = |text: &str| {
+        fs::write(examples.join("queues.zk"), text).unwrap();
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).current_dir(directory.path());
+        shell
+            .env("PATH", &path)
+            .env("HOME", directory.path())
+            .output()
+            .unwrap()
+    };
+
+    let output = run("/queues\n");
+    assert!(output.status.success(), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("/queues"),
+        "{output:?}"
+    );
+
+    fs::remove_file(directory.path().join("server.log")).unwrap();
+    let output = run("/queues\n  size =\n");
+    assert!(!output.status.success() && output.stdout.is_empty(), "{output:?}");
 }
 
 #[test]

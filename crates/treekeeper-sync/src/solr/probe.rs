@@ -58,6 +58,11 @@ const NEEDS_PARAMETER: [&str; 3] = [
 /// Why it is unknown whether a handler works; safe to print.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Untried {
+    #[error("no replica has loaded the files")]
+    NoReplica,
+    #[error("a suggester has not been built yet")]
+    NotBuilt,
+    /// A timeout, or a status that does not tell whether the handler is at fault, such as 429.
     #[error("{0}")]
     Silent(SolrError),
     #[error("the query failed, and then {0}")]
@@ -158,9 +163,24 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
         };
         let must_answer = answered.contains(handler)
             || (owed.is_of_new_commit && super::handlers::needs_no_parameters(handler));
-        let response = match probe.repeat(solr, nodes, &targets).await {
+        let mut tried = probe.repeat(solr, nodes, &targets).await;
+        // One hiccup must not cost the verdict. A second handler in doubt changes nothing, and is not worth the time.
+        if answered.contains(handler)
+            && evidence.doubted_handlers.is_empty()
+            && matches!(tried, Err(Untried::Silent(_)))
+        {
+            solr.sleep(RETRY_PAUSE).await;
+            tried = probe.repeat(solr, nodes, &targets).await;
+        }
+
+        let response = match tried {
             Ok(response) if response.status() == 200 => continue,
             Ok(response) => response,
+            // The suggester itself answers, so this also ends an earlier doubt.
+            Err(why @ Untried::NotBuilt) => {
+                skipped.entry(why.to_string()).or_default().push(handler);
+                continue;
+            }
             Err(why)
                 if owed.doubted_handlers.contains(handler)
                     || (must_answer && matches!(why, Untried::AfterFailure(_))) =>
@@ -169,6 +189,11 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
                     handler.clone(),
                     format!("has not responded successfully since it failed: {why}"),
                 );
+                continue;
+            }
+            Err(Untried::Silent(why)) if answered.contains(handler) => {
+                let doubt = format!("answered before the write, but no longer does: {why}");
+                evidence.doubted_handlers.insert(handler.clone(), doubt);
                 continue;
             }
             Err(why) => {
@@ -296,6 +321,9 @@ impl Probe {
         nodes: &[&N::Url],
         targets: &[String],
     ) -> Result<Response, Untried> {
+        if targets.is_empty() {
+            return Err(Untried::NoReplica);
+        }
         let mut response = self
             .send_to_any(solr, nodes, targets)
             .await
@@ -306,9 +334,7 @@ impl Probe {
                 break;
             }
             if NOT_BUILT.iter().any(|words| response.mentions(words)) {
-                return Err(Untried::Silent(
-                    "a suggester has not been built yet".to_owned().into(),
-                ));
+                return Err(Untried::NotBuilt);
             }
             solr.sleep(RETRY_PAUSE).await;
             nodes.rotate_left(1);
@@ -327,7 +353,7 @@ impl Probe {
         nodes: &[&N::Url],
         targets: &[String],
     ) -> Result<Response, SolrError> {
-        let mut last = Err("no replica has loaded the files".to_owned().into());
+        let mut last = Err("no node can be queried".to_owned().into());
         let probes = targets.iter().map(|target| Probe {
             collection: target.clone(),
             handler: self.handler.clone(),

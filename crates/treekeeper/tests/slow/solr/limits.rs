@@ -94,3 +94,18 @@ fn default_handler_is_checked_and_an_unbuilt_suggester_only_warns() {
     deploy("id asc", "idd asc").expect(9);
     assert_eq!(solr.hits("sofa"), Some(1));
 }
+
+#[test]
+fn commit_that_trips_a_circuit_breaker_gets_no_verdict() {
+    let (solr, shop) = open(SOLR_9);
+    let breaker = "<circuitBreaker class='org.apache.solr.util.circuitbreaker.LoadAverageCircuitBreaker'>\
+                   <double name='threshold'>0.001</double></circuitBreaker></config>";
+    shop.edit("solrconfig.xml", |text| text.replace("</config>", breaker));
+    let said = shop.commit_and_sync().expect(8).stderr;
+    assert!(said.contains("responded with 429"), "{said}");
+    assert_eq!(solr.hits("sofa"), None);
+
+    shop.edit("solrconfig.xml", |text| text.replace(breaker, "</config>"));
+    shop.commit_and_sync().expect(0);
+    assert_eq!(solr.hits("sofa"), Some(1));
+}

@@ -178,7 +178,16 @@ fn handler_error_fails_the_commit_only_if_the_handler_worked_before() {
     for (before, after, setting, exit, words) in [
         (200, 400, "", 9, "/select now responds with 400"),
         (200, 500, "", 9, "Rolled back"),
-        (200, 503, "", 0, "/select (URL responded with 503)"),
+        (
+            200,
+            429,
+            "",
+            8,
+            "/select of shop answered before the write, but no longer does: URL responded with 429",
+        ),
+        (200, 503, "", 8, "treekeeper rollback"),
+        (200, 403, "", 8, "permission `read`"),
+        (503, 503, "", 0, "/select (URL responded with 503)"),
         (503, 400, "", 8, "/select of shop responds with 400"),
         (400, 500, "", 0, "Reloaded"),
         (403, 400, "", 0, "permission `read`"),
@@ -194,6 +203,23 @@ fn handler_error_fails_the_commit_only_if_the_handler_worked_before() {
         assert!(said.contains(words), "{said}");
         assert_eq!(requests(&shop, "COLSTATUS") + requests(&shop, "logs/select"), 0);
     }
+}
+
+#[test]
+fn commit_whose_handler_is_unavailable_passes_once_it_answers() {
+    let shop = indexed();
+    let commit = commit_schema(&shop, "Int", "<x responds='429'/>");
+    for _ in 0..2 {
+        shop.run("sync").expect(8);
+        assert_eq!(shop.verdict(&commit), "watching");
+    }
+
+    let fix = commit_schema(&shop, "Int", "<fixed/>");
+    shop.run("sync --wait").expect(0);
+    assert_eq!(shop.verdict(&fix), "passed");
+
+    // A rollback to the same files only warns.
+    assert!(shop.said("rollback 1 --force", 0).contains("responded with 429"));
 }
 
 #[test]

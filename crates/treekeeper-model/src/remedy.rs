@@ -62,6 +62,8 @@ pub enum LiftBlocker {
     Pin,
     /// A commit that defines nothing, and the directory to which its files have moved.
     NoFiles(Option<String>),
+    /// A link or a submodule in place of a directory with mounted files.
+    LinkedDirectory,
     /// A configset that Solr cannot load.
     Unloadable,
     /// One layer's file that is skipped now.

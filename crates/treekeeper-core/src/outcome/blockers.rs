@@ -85,6 +85,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherHosts { .. }
         | Blocker::NoFiles { .. }
         | Blocker::SkippedFile { .. }
+        | Blocker::LinkedDirectory { .. }
         | Blocker::OtherBranch { .. }
         | Blocker::ConfigsetInUse(_)
         | Blocker::BreaksIndex(_)

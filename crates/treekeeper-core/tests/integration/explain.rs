@@ -272,7 +272,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::OtherMeaning { .. } => "other-meaning",
         Blocker::Protected { .. } => "protected",
         Blocker::NoFiles { .. } => "no-files",
-        Blocker::SkippedFile { .. } => "skipped-file",
+        Blocker::SkippedFile { .. } | Blocker::LinkedDirectory { .. } => "skipped-file",
         Blocker::Unloadable(_) => "unloadable",
         Blocker::OtherBranch { .. } => "other-branch",
         Blocker::ConfigsetInUse(_) => "configset-in-use",

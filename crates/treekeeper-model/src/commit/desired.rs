@@ -90,6 +90,10 @@ pub struct MountedDirectory {
     pub namesakes: BTreeMap<String, BTreeSet<String>>,
     /// The paths of the skipped files that `ignore` or another mount names.
     pub excluded: BTreeSet<String>,
+    /// The paths of the mounted files in subdirectories, by stem.
+    pub nested: BTreeMap<String, String>,
+    /// The paths of the skipped symbolic links and submodules that are not excluded.
+    pub links: BTreeSet<String>,
 }
 
 /// A file that a directory skips without a setting that says so, and a stem that it may have had.
@@ -248,6 +252,22 @@ impl DesiredTree {
         all.filter(|file| {
             let mut layers = self.directories.iter().filter(|it| it.at == file.directory.at);
             layers.any(|layer| layer.stems.contains(file.stem))
+        })
+    }
+
+    /// Returns a link or submodule that has replaced a directory of `earlier`, and a znode whose file was in it.
+    pub fn replaced_directory(&self, earlier: &DesiredTree) -> Option<(&str, ZnodePath)> {
+        self.directories.iter().find_map(|new| {
+            let old = earlier
+                .directories
+                .iter()
+                .find(|old| old.at == new.at && old.from == new.from)?;
+            let mut unmounted = old.nested.iter().filter(|(stem, _)| !new.stems.contains(*stem));
+            unmounted.find_map(|(stem, file)| {
+                let mut ancestors = file.match_indices('/').map(|(end, _)| &file[..end]);
+                let link = ancestors.find_map(|directory| new.links.get(directory))?;
+                Some((link.as_str(), new.at.join(stem)))
+            })
         })
     }
 

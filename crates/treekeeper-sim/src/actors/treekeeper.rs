@@ -204,6 +204,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::OtherCluster(_)
             | Blocker::NoFiles { .. }
             | Blocker::SkippedFile { .. }
+            | Blocker::LinkedDirectory { .. }
             | Blocker::OtherBranch { .. }
             | Blocker::Drift(_)
             | Blocker::Conflict(_)

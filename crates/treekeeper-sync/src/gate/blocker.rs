@@ -113,6 +113,12 @@ pub enum Blocker {
         printable(file), printable(root.as_str())
     )]
     SkippedFile { file: String, root: ZnodePath },
+    /// A directory with mounted files has become a symbolic link or a submodule.
+    #[error(
+        "{} is now a symbolic link or a submodule, which is skipped, so {} would lose its file",
+        printable(link), printable(root.as_str())
+    )]
+    LinkedDirectory { link: String, root: ZnodePath },
     /// No branch was given, and the repository's default is not the cluster's branch.
     #[error(
         "this cluster follows branch {}, but the repository's HEAD is branch {}",
@@ -269,7 +275,7 @@ impl Blocker {
             Blocker::Unloadable(_) => Code::UNLOADABLE,
             Blocker::TooLargeForSolr(_) => Code::SOLR_BUFFER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
-            Blocker::SkippedFile { .. } => Code::SKIPPED_FILE,
+            Blocker::SkippedFile { .. } | Blocker::LinkedDirectory { .. } => Code::SKIPPED_FILE,
             Blocker::OtherBranch { .. } => Code::OTHER_BRANCH,
         }
     }
@@ -345,6 +351,7 @@ impl Blocker {
                 _ => None,
             }),
             Blocker::SkippedFile { .. } => LiftBlocker::SkippedFile,
+            Blocker::LinkedDirectory { .. } => LiftBlocker::LinkedDirectory,
             Blocker::OtherBranch { recorded, ours } => LiftBlocker::OtherBranch {
                 // `Successor` means that the recorded branch no longer exists, so it is not suggested.
                 recorded: (ours.choice != BranchChoice::Successor).then(|| recorded.clone()),

@@ -81,6 +81,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
              drop its keys, delete the file or add it to `ignore`"
                 .into()
         }
+        LiftBlocker::LinkedDirectory => {
+            "restore the directory; to delete its znodes, remove the link or add it to `ignore`".into()
+        }
         LiftBlocker::OtherBranch { recorded, ours } => other_branch(recorded.as_deref(), ours),
         LiftBlocker::Protection(protected_by) => protected(*protected_by).into(),
         LiftBlocker::FirstConflict(_) => {

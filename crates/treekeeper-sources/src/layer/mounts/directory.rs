@@ -78,6 +78,8 @@ pub fn expand(
             at: declaration.mount.at.clone(),
             from: declaration.mount.from.clone(),
             trims: declaration.mount.trim,
+            nested: nested(&declaration.mount, &files),
+            links: links(&declaration.mount, listed),
             stems: files.into_keys().collect(),
             skipped,
             namesakes,
@@ -120,6 +122,25 @@ pub fn expand(
         directories: directories.into_iter().map(|(.., directory)| directory).collect(),
         mounts,
     })
+}
+
+/// Returns the paths of the mounted files that lie in subdirectories, by stem.
+fn nested(mount: &Mount, files: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let nested = files.iter().filter(|(_, name)| name.contains('/'));
+    nested
+        .map(|(stem, name)| (stem.clone(), below(&mount.from, name)))
+        .collect()
+}
+
+/// Returns the paths of the symbolic links and submodules that `ignore` does not name.
+fn links(mount: &Mount, listed: &[MountEntry<'_>]) -> BTreeSet<String> {
+    let links = listed
+        .iter()
+        .filter(|entry| matches!(entry.kind, Kind::Symlink | Kind::Submodule));
+    let names = links.map(|entry| String::from_utf8_lossy(entry.path));
+    // A pattern that ends with a slash names only directories, which a link stands for here.
+    let unnamed = names.filter(|name| !mount.ignores(name) && !mount.ignores(&format!("{name}/file")));
+    unnamed.map(|name| below(&mount.from, &name)).collect()
 }
 
 /// Returns the stem of a file name that has the extension of a known format, even before further extensions.

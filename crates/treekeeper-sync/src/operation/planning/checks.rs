@@ -88,7 +88,9 @@ pub(super) fn check_sync(
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.warn_of_absent_ignored(&plan, &mut run.receipt);
     deployment.log_files(run);
-    let skipped = deployment.skipped_layer_file(&plan);
+    let skipped = deployment
+        .linked_directory()
+        .or_else(|| deployment.skipped_layer_file(&plan));
     Ok(Draft {
         plan,
         blockers: drift.into_iter().chain(skipped).collect(),

@@ -32,7 +32,8 @@ impl Deployment<'_> {
             .iter()
             .chain(orphans.into_iter().flatten())
             .filter(|root| !self.desired.defines(root));
-        if former.any(is_near) || self.desired.skipped_in_layers().next().is_some() {
+        let has_links = self.desired.directories.iter().any(|it| !it.links.is_empty());
+        if former.any(is_near) || has_links || self.desired.skipped_in_layers().next().is_some() {
             self.unread_origin()
         } else {
             None
@@ -93,6 +94,18 @@ impl Deployment<'_> {
                     root,
                 })
             })
+    }
+
+    /// Returns a blocker if a directory with deployed files has become a symbolic link or a submodule.
+    pub fn linked_directory(&self) -> Option<Blocker> {
+        if self.policy.intent == Intent::Rollback {
+            return None;
+        }
+        let (link, root) = self.desired.replaced_directory(self.deployed_tree()?)?;
+        Some(Blocker::LinkedDirectory {
+            link: link.to_owned(),
+            root,
+        })
     }
 
     /// Returns whether the commit defines an orphan in a directory again. Its znodes may be another application's.

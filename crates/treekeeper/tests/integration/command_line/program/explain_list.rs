@@ -100,7 +100,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1031  breaks-index             a schema change would break a Solr index (exit code 3)
     TK1032  other-branch             the repository's HEAD is not the cluster's branch (exit code 3)
     TK1033  solr-buffer              a file is too large for a Solr node (exit code 3)
-    TK1034  skipped-file             one layer's file is skipped now (exit code 3)
+    TK1034  skipped-file             a deployed file is skipped now (exit code 3)
     TK1035  unloadable               Solr could not load a configset (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired

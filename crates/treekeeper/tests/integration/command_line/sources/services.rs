@@ -478,3 +478,54 @@ fn first_plan_and_sync_name_the_skipped_files() {
     }
     assert!(!said(&fixture, "plan", 0).contains("no mount"));
 }
+
+/// Commits the work tree with a symbolic link, or a submodule, in place of this path.
+fn commit_link(fixture: &Fixture, path: &str, is_submodule: bool) {
+    let repository = &fixture.repository;
+    let entry = if is_submodule {
+        format!("160000,{},{path}", repository.git(&["rev-parse", "HEAD"]).trim())
+    } else {
+        let target = repository.git_with(&["hash-object", "-w", "--stdin"], b"../shared");
+        format!("120000,{},{path}", target.trim())
+    };
+    repository.git(&["rm", "-r", "--quiet", "--ignore-unmatch", path]);
+    repository.git(&["update-index", "--add", "--cacheinfo", &entry]);
+    repository.commit_index("Link");
+}
+
+#[test]
+fn directory_that_becomes_a_link_or_a_submodule_blocks_the_sync() {
+    const PAY: (&str, &str) = ("spring/team/payments/pay.yml", "timeout: 7\n");
+    for (path, is_submodule) in [("spring/team/payments", false), ("spring/team", true)] {
+        let fixture = synced(RECURSIVE, &[SHOP, PAY]);
+        commit_link(&fixture, "spring/other", is_submodule);
+        fixture.run("sync").expect(0);
+
+        commit_link(&fixture, path, is_submodule);
+        let linked = fixture.repository.git(&["rev-parse", "HEAD"]);
+        for command in ["sync", "sync --force", "plan --base HEAD~ --check"] {
+            let output = said(&fixture, command, 3);
+            assert!(
+                output.contains(&format!("{path} is now a symbolic link")),
+                "{output}"
+            );
+        }
+        assert_eq!(services(&fixture), "pay shop");
+
+        // The files may move elsewhere in the mount, and leave a link behind.
+        push(&fixture, RECURSIVE, &[SHOP, ("spring/billing/pay.yml", PAY.1)]);
+        commit_link(&fixture, path, is_submodule);
+        fixture.run("sync").expect(0);
+
+        push(&fixture, RECURSIVE, &[SHOP, PAY]);
+        fixture.run("sync").expect(0);
+        fixture
+            .run(&format!("rollback {} --dry-run", linked.trim()))
+            .expect(0);
+
+        push(&fixture, "recursive = true\nignore = ['team/']\n", &[SHOP]);
+        commit_link(&fixture, path, is_submodule);
+        fixture.run("sync").expect(0);
+        assert_eq!(services(&fixture), "shop");
+    }
+}

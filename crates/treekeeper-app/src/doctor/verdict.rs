@@ -116,11 +116,11 @@ fn fault(release: &str) -> Option<Fault> {
     let numbers = (parts.next()??, parts.next()??, parts.next()??);
 
     let upgrade_8 = "upgrade to 3.8.6 or newer";
-    let upgrade_9 = "upgrade to 3.9.5 or newer";
+    let upgrade_9 = "upgrade to 3.9.6 or newer";
     match numbers {
         (3, 9, 3) => Some(Fault::Worse(
             "this release may lose committed transactions (ZOOKEEPER-4925)",
-            "upgrade to 3.9.5 or newer as soon as possible",
+            "upgrade to 3.9.6 or newer as soon as possible",
         )),
         (3, 8, 0) => Some(Fault::Known(
             "this release may hang on a `sync` request and has other known bugs",
@@ -130,8 +130,12 @@ fn fault(release: &str) -> Option<Fault> {
             "this release has known bugs that are fixed in 3.8.6",
             upgrade_8,
         )),
+        (3, 9, 5) => Some(Fault::Known(
+            "this release does not check the ACLs of watches that a client restores",
+            upgrade_9,
+        )),
         (3, 9, ..5) => Some(Fault::Known(
-            "this release has known bugs that are fixed in 3.9.5",
+            "this release has known bugs that are fixed in 3.9.6",
             upgrade_9,
         )),
         (..3, ..) | (3, ..8, _) => Some(Fault::Known(
@@ -326,13 +330,14 @@ mod tests {
                 Product::ZooKeeper,
             ))
         };
-        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): this release may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer as soon as possible");
+        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): this release may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.6 or newer as soon as possible");
         insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): this release may hang on a `sync` request and has other known bugs | upgrade to 3.8.6 or newer");
         insta::assert_snapshot!(said("3.8.5-x"), @"Warning: zk1:2181 runs 3.8.5-x (leader): this release has known bugs that are fixed in 3.8.6 | upgrade to 3.8.6 or newer");
-        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): this release has known bugs that are fixed in 3.9.5 | upgrade to 3.9.5 or newer");
-        insta::assert_snapshot!(said("3.7.2"), @"Warning: zk1:2181 runs 3.7.2 (leader): this release line is no longer maintained | upgrade to 3.9.5 or newer");
+        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): this release has known bugs that are fixed in 3.9.6 | upgrade to 3.9.6 or newer");
+        insta::assert_snapshot!(said("3.7.2"), @"Warning: zk1:2181 runs 3.7.2 (leader): this release line is no longer maintained | upgrade to 3.9.6 or newer");
         insta::assert_snapshot!(said("3.8.6"), @"Ok: zk1:2181 runs 3.8.6 (leader)");
-        insta::assert_snapshot!(said("3.9.5-y"), @"Ok: zk1:2181 runs 3.9.5-y (leader)");
+        insta::assert_snapshot!(said("3.9.5"), @"Warning: zk1:2181 runs 3.9.5 (leader): this release does not check the ACLs of watches that a client restores | upgrade to 3.9.6 or newer");
+        insta::assert_snapshot!(said("3.9.6-y"), @"Ok: zk1:2181 runs 3.9.6-y (leader)");
         insta::assert_snapshot!(said("3.10.0"), @"Ok: zk1:2181 runs 3.10.0 (leader)");
         insta::assert_snapshot!(said("4.0.0"), @"Ok: zk1:2181 runs 4.0.0 (leader)");
         insta::assert_snapshot!(said("what"), @"Ok: zk1:2181 runs what (leader)");

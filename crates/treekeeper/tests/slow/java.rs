@@ -1,5 +1,7 @@
 //! The guides for Spring and Dubbo, beside their examples and Apache ZooKeeper.
 
+mod trial;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

@@ -4,6 +4,7 @@
 //! write can fail a commit.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
@@ -142,7 +143,7 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
     let answered: BTreeSet<&String> = owed
         .handlers
         .keys()
-        .filter(|it| owed.handlers[*it].as_ref() == Some(&collection))
+        .filter(|it| has_answered(owed, it, &collection))
         .collect();
     let untried: BTreeSet<&String> = owed
         .untried_handlers
@@ -161,8 +162,7 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             collection: collection.clone(),
             handler: handler.clone(),
         };
-        let must_answer = answered.contains(handler)
-            || (owed.is_of_new_commit && super::handlers::needs_no_parameters(handler));
+        let must_answer = must_answer(owed, handler, &collection);
         let mut tried = probe.repeat(solr, nodes, &targets).await;
         // One hiccup must not cost the verdict. A second handler in doubt changes nothing, and is not worth the time.
         if answered.contains(handler)
@@ -201,39 +201,9 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
                 continue;
             }
         };
-        let status = response.status();
-        if owed.awaits_reindex && status == 500 && !INVALID.iter().any(|words| response.mentions(words)) {
-            evidence.reindex_warning = Some(format!(
-                "{handler} of {collection} responded with 500 after the allowed schema change: {REINDEX}"
-            ));
-            continue;
-        }
-
-        // Only a handler that worked before the write counts against the commit.
-        if answered.contains(handler) {
-            let way_on = if NEEDS_PARAMETER.iter().any(|words| response.mentions(words)) {
-                " (if the handler's clients always send the missing parameter, set `check_handlers = false` \
-                 in [solr])"
-            } else {
-                ""
-            };
-            evidence.broken_handlers.insert(
-                format!("{handler} now responds with {status}{way_on}"),
-                response.error_message(),
-            );
+        if judge_failure(handler, &response, owed, evidence).is_break() {
             return;
         }
-        if must_answer {
-            evidence.doubted_handlers.insert(
-                handler.clone(),
-                format!("responds with {status} but may have been failing before the write"),
-            );
-            continue;
-        }
-        evidence.warnings.push(format!(
-            "{handler} of {collection} responds with {status} and was not tested before the write; check the \
-             handler"
-        ));
     }
     for (why, handlers) in skipped {
         let note = format!(
@@ -243,6 +213,63 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
         );
         evidence.notes.push(printable(&note).into_owned());
     }
+}
+
+/// Records a handler's error; breaks if it refuses the commit.
+fn judge_failure(
+    handler: &str,
+    response: &Response,
+    owed: &Reload,
+    evidence: &mut Evidence<'_>,
+) -> ControlFlow<()> {
+    let collection = evidence.collection.name.clone();
+    let status = response.status();
+    if owed.awaits_reindex && status == 500 && !INVALID.iter().any(|words| response.mentions(words)) {
+        evidence.reindex_warning = Some(format!(
+            "{handler} of {collection} responded with 500 after the allowed schema change: {REINDEX}"
+        ));
+        return ControlFlow::Continue(());
+    }
+
+    // Only a handler that worked before the write counts against the commit.
+    if has_answered(owed, handler, &collection) {
+        let way_on = if NEEDS_PARAMETER.iter().any(|words| response.mentions(words)) {
+            " (if the handler's clients always send the missing parameter, set `check_handlers = false` \
+                 in [solr])"
+        } else {
+            ""
+        };
+        evidence.broken_handlers.insert(
+            format!("{handler} now responds with {status}{way_on}"),
+            response.error_message(),
+        );
+        return ControlFlow::Break(());
+    }
+    if must_answer(owed, handler, &collection) {
+        evidence.doubted_handlers.insert(
+            handler.to_owned(),
+            format!("responds with {status} but may have been failing before the write"),
+        );
+        return ControlFlow::Continue(());
+    }
+    evidence.warnings.push(format!(
+        "{handler} of {collection} responds with {status} and was not tested before the write; check the \
+             handler"
+    ));
+    ControlFlow::Continue(())
+}
+
+/// Returns whether a handler answered in this collection before the write.
+fn has_answered(owed: &Reload, handler: &str, collection: &str) -> bool {
+    owed.handlers
+        .get(handler)
+        .is_some_and(|it| it.as_deref() == Some(collection))
+}
+
+/// Returns whether the commit cannot pass while a handler fails.
+fn must_answer(owed: &Reload, handler: &str, collection: &str) -> bool {
+    has_answered(owed, handler, collection)
+        || (owed.is_of_new_commit && super::handlers::needs_no_parameters(handler))
 }
 
 /// Returns the cores or the collection to query, the best first.

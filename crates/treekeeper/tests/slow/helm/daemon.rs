@@ -123,6 +123,24 @@ fn rendered_daemon_promotes_a_commit_and_serves_probes_and_metrics() {
 }
 
 #[test]
+fn readiness_probe_of_the_chart_fails_without_zookeeper() {
+    let values = json!({"config": "zookeeper = '127.0.0.1:1'\ngit.url = '/missing'\n"});
+    let objects = rendered(&values.to_string());
+    let (_daemon, address) = serve(&machine(&objects), &[]);
+    let status = |probe: &str| {
+        let path = container(&objects)[probe]["httpGet"]["path"].as_str().unwrap();
+        request(
+            &address,
+            &format!("GET {path} HTTP/1.1\r\nHost: 192.0.2.1:7070"),
+            "",
+        )
+        .unwrap()
+        .0
+    };
+    assert_eq!(["readinessProbe", "livenessProbe"].map(status), [503, 200]);
+}
+
+#[test]
 fn daemon_accepts_requests_for_a_wildcard_ingress_host() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a\n")]);

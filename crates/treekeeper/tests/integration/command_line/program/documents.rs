@@ -87,6 +87,30 @@ fn documented_dev_server_script_fails_only_for_an_invalid_file() {
 }
 
 #[test]
+fn rules_of_the_examples_refuse_a_broken_file() {
+    for (example, file, text) in [
+        ("solr", "configsets/shop/schema.xml", "<schema>"),
+        ("layouts", "solr/shop/solrconfig.xml", "<config>"),
+        ("layouts", "clickhouse/remote_servers", "<shard>"),
+        ("layouts", "dubbo/dubbo.properties", "name=\\u12"),
+    ] {
+        let treekeeper = Treekeeper::offline();
+        let source = root().join("examples").join(example).join(".");
+        let copied = Command::new("cp")
+            .arg("-R")
+            .arg(source)
+            .arg(treekeeper.home())
+            .status();
+        assert!(copied.unwrap().success());
+        treekeeper.run(&["validate"]).expect(0);
+
+        treekeeper.file(file, text);
+        let errors = treekeeper.run(&["validate"]).expect(1).stderr;
+        assert!(errors.contains(file), "{errors}");
+    }
+}
+
+#[test]
 fn documented_make_targets_exist() {
     let makefile = fs::read_to_string(root().join("Makefile")).unwrap();
     let mut count = 0;

@@ -74,6 +74,11 @@ impl Request {
         let page = fs::read_to_string(root().join("docs/deploy/pull-requests.md")).unwrap();
         let (_, section) = page.split_once(heading).unwrap();
         let mut text = blocks("yaml", section)[0].to_owned();
+        assert!(
+            text.contains("fetch-depth: 0") || text.contains("GIT_DEPTH: \"0\""),
+            "{text}"
+        );
+        assert!(text.find("sh ci/install-treekeeper ").unwrap() < text.find(" treekeeper validate").unwrap());
         for command in ["treekeeper validate", "treekeeper plan"] {
             text = text.replace(command, &format!("{command}{}", self.options));
         }

@@ -92,38 +92,3 @@ fn a_detached_clone_is_synced_by_revision() {
             .contains("Already at")
     );
 }
-
-#[test]
-fn example_jobs_review_a_commit_without_a_server() {
-    let fixture = adopted();
-    fixture.repository.git(&["branch", "release", "HEAD~"]);
-    let base = fixture.repository.git(&["rev-parse", "release"]);
-    let page = include_str!("../../../../../../docs/deploy/pull-requests.md");
-    let jobs = Vec::from_iter(
-        page.split("```yaml\n")
-            .skip(1)
-            .filter_map(|rest| rest.split("```").next()),
-    );
-    assert_eq!(jobs.len(), 2);
-
-    for (number, job) in jobs.into_iter().enumerate() {
-        let (installation, _) = job.split_once(" treekeeper validate").unwrap();
-        assert!(installation.contains("sh ci/install-treekeeper "), "{job}");
-        assert!(
-            job.contains("fetch-depth: 0") || job.contains("GIT_DEPTH: \"0\""),
-            "{job}"
-        );
-
-        let clone = checkout(&fixture, &format!("job-{number}"), "--quiet");
-        let mut output = String::new();
-        for (_, command) in job.lines().filter_map(|line| line.split_once(" treekeeper ")) {
-            let command = command
-                .replace("$GITHUB_BASE_REF", "release")
-                .replace("$CI_MERGE_REQUEST_DIFF_BASE_SHA", base.trim())
-                .replace('"', "");
-            let arguments: Vec<&str> = command.split(' ').take_while(|word| *word != ">").collect();
-            output += &Treekeeper::offline().run_in(&clone, &arguments).expect(0).stdout;
-        }
-        assert!(output.contains("9090") && !output.contains("manual"), "{output}");
-    }
-}

@@ -1,20 +1,17 @@
 //! Collects the facts from which the next steps after a command follow: one plan, and the cluster's conditions.
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, foresight, rollback};
 use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::status::{Attempt, Kind, next};
-use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_sync::action::SyncBody;
 use treekeeper_sync::gate::Blocker;
-use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt, Timestamp};
+use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::safe_steps::push_fix;
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::{ClusterService, Run, blocking};
-use crate::zk;
 
 impl ClusterService {
     /// Adds the operator's options to a receipt, and the next steps if it was refused or its commit has failed.
@@ -34,7 +31,7 @@ impl ClusterService {
             self.add_drift_steps(receipt, SyncCommand::of(receipt, command), run)
                 .await;
         } else if command == Command::Plan {
-            add_steps_of_plan(receipt, self.rules().lock, run).await;
+            self.add_steps_of_plan(receipt, run).await;
         } else if matches!(receipt.follow_up.end, FollowUpEnd::Owed(_)) {
             let status = Box::pin(self.incident(run))
                 .await
@@ -144,23 +141,18 @@ impl ClusterService {
         let steps = next::for_drift(&receipt.ignorable, repair, is_branch_ahead);
         receipt.next_steps = Some(steps);
     }
-}
 
-/// Adds the step after a plan without blockers, unless it is of a commit under review, or the lock is held.
-async fn add_steps_of_plan(receipt: &mut Receipt, lock: LockStyle, run: &Run<'_>) {
-    if receipt.requested.revision.is_some() || receipt.is_of_other_branch {
-        return;
-    }
-    if needs_another_commit(&receipt.outcome) {
-        receipt.next_steps = Some(vec![push_fix()]);
-    } else if matches!(receipt.outcome, Outcome::Planned)
-        && let session = run.connection.session()
-        && let (Ok(records), Ok(contenders)) =
-            tokio::join!(records::read(session), zk::contenders(session, lock))
-        && let Ok(pauses) = records.pauses.known()
-        && contenders.is_empty()
-    {
-        let step = next::after_plan(receipt, pauses.lasting(Timestamp::now()));
-        receipt.next_steps = Some(Vec::from_iter(step));
+    /// Adds the step after a plan without blockers, unless it is of a commit under review.
+    async fn add_steps_of_plan(&self, receipt: &mut Receipt, run: &mut Run<'_>) {
+        if receipt.requested.revision.is_some() || receipt.is_of_other_branch {
+            return;
+        }
+        if needs_another_commit(&receipt.outcome) {
+            receipt.next_steps = Some(vec![push_fix()]);
+        } else if matches!(receipt.outcome, Outcome::Planned)
+            && let Some(status) = Box::pin(self.incident(run)).await
+        {
+            receipt.next_steps = Some(next::after_plan(receipt, &status.conditions));
+        }
     }
 }

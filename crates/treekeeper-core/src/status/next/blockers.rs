@@ -3,14 +3,14 @@
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
-use treekeeper_sync::action::{Deployer, Step, StepAction, Subject};
+use treekeeper_sync::action::{Deployer, Step, Subject};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::remedies::safe_steps::{self, push_fix, safe_steps};
 use treekeeper_sync::remedies::{Command, overrides_of};
 
 use super::drift::OVERWRITES;
 use super::recovery::FIXED_ELSEWHERE;
-use super::situation::Situation;
+use super::situation::{Situation, without_plan};
 use crate::status::attempt::Attempt;
 use crate::status::condition::Kind;
 
@@ -55,7 +55,7 @@ impl Situation<'_> {
         }
         // The reader of a refusal has both sides of a conflict on the screen.
         if self.has(Kind::Refused) {
-            steps.retain(|step| step.action != Some(StepAction::Show(Subject::Plan)));
+            steps = without_plan(steps);
         } else {
             steps.retain(|step| step.kind != StepKind::Override);
             if attempt.plan.as_ref().is_some_and(|plan| plan.lacks_allowance) {

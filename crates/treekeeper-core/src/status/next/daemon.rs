@@ -29,12 +29,17 @@ pub(super) fn continuation(daemon: &NoDaemon, text: &str) -> Option<Step> {
     })
 }
 
-/// Makes each sync wait for its verdict, and puts the start of a dead daemon in the place of its work.
-pub(super) fn adapt(steps: &mut Vec<Step>, daemon: &NoDaemon, conditions: &[Condition]) {
-    for step in steps.iter_mut() {
+/// Makes each sync wait for the verdict that no daemon will give.
+pub(super) fn wait_for_verdicts(steps: &mut [Step], daemon: &NoDaemon) {
+    for step in steps {
         step.waits |= daemon.has_health_check
             && matches!(step.run(), Some(Action::Sync(sync)) if !sync.overrides.repair);
     }
+}
+
+/// Makes each sync wait for its verdict, and puts the start of a dead daemon in the place of its work.
+pub(super) fn adapt(steps: &mut Vec<Step>, daemon: &NoDaemon, conditions: &[Condition]) {
+    wait_for_verdicts(steps, daemon);
 
     if daemon.presence == DaemonPresence::Down
         && let Some(place) = steps

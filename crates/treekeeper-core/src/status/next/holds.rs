@@ -98,10 +98,17 @@ impl Situation<'_> {
         (is_held && !self.has(Kind::Refused) && !self.has(Kind::Reverted)).then(check_for_relapse)
     }
 
+    /// Returns the pause of automatic syncs that a daemon has set because of a restore of ZooKeeper.
+    pub(super) fn pause_after_restore(&self) -> Option<&Pause> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::SyncsPaused(pause) if pause.is_of_a_rewind() => Some(pause),
+            _ => None,
+        })
+    }
+
     /// Returns the review of the next sync, while a restore of ZooKeeper keeps automatic syncs paused.
     pub(super) fn review_after_restore(&self) -> Option<Step> {
-        let is_of_restore = |condition: &Condition| matches!(condition, Condition::SyncsPaused(pause) if pause.is_of_a_rewind());
-        self.conditions.iter().any(is_of_restore).then(|| {
+        self.pause_after_restore().map(|_| {
             Step::inspect(
                 "review the next sync; before it runs, revert any commit that had failed or was held back",
                 Subject::Plan,

@@ -27,7 +27,7 @@ use crate::status::inputs::HeldBack;
 
 use progress::{for_failing_fetch, held_back};
 use recovery::{name_retried_clusters, still_unhealthy};
-use situation::{Situation, distinct};
+use situation::{Situation, distinct, without_plan};
 
 pub use drift::{for_drift, for_reported_acls, with_ways_to_keep_drift};
 pub use holds::{end_of, lifting};
@@ -98,7 +98,11 @@ pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
             )
     };
     let mut relevant: Vec<Condition> = conditions.iter().filter(is_relevant).cloned().collect();
+    let is_plan = attempt.command == Command::Plan;
     relevant.push(Condition::Refused(Arc::new(attempt)));
+    if is_plan {
+        return without_plan(steps(&relevant));
+    }
     steps(&relevant)
 }
 

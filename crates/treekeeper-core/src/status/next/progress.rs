@@ -2,7 +2,6 @@
 
 use treekeeper_model::ClusterVersion;
 use treekeeper_model::Revision;
-use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
 use treekeeper_sync::operation::Receipt;
@@ -12,7 +11,7 @@ use treekeeper_sync::remedies::{Command, SyncCommand};
 use super::daemon;
 use super::drift::OVERWRITES;
 use super::holds::end_of;
-use super::situation::Situation;
+use super::situation::{Situation, without_plan};
 use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, Kind, NextCommit};
@@ -41,14 +40,17 @@ pub fn after_preview(rollback: &Attempt) -> Option<Step> {
     Some(rollback.accepted()?.step(Decide, "roll back to"))
 }
 
-/// Returns the step after a plan of the newest commit that no gate refuses. `pauses` are those that last.
-pub fn after_plan<'a>(receipt: &Receipt, mut pauses: impl Iterator<Item = &'a Pause>) -> Option<Step> {
-    const DEPLOY: &str = "if the plan is as intended, deploy";
-
-    // After a restore of ZooKeeper, the review of the plan stays the first step until this pause ends.
-    if let Some(pause) = pauses.find(|it| it.is_of_a_rewind() && matches!(it.hold, Hold::Sync { .. })) {
-        return Some(end_of(pause));
+/// Returns the steps after a plan of the newest commit that no gate refuses, given the conditions of its cluster.
+pub fn after_plan(receipt: &Receipt, conditions: &[Condition]) -> Vec<Step> {
+    let situation = Situation::of(conditions);
+    if situation.has(Kind::Locked) || situation.has(Kind::UnreadRecord) {
+        return Vec::new();
     }
+    // After a restore of ZooKeeper, the review of the plan stays the first step until this pause ends.
+    if let Some(pause) = situation.pause_after_restore() {
+        return vec![end_of(pause)];
+    }
+
     let is_refused = receipt
         .server_check
         .as_ref()
@@ -58,20 +60,22 @@ pub fn after_plan<'a>(receipt: &Receipt, mut pauses: impl Iterator<Item = &'a Pa
         .plan
         .as_ref()
         .is_some_and(|plan| !plan.uncompared.is_empty());
-    if !receipt.is_undeployed || is_refused || lacks_key {
-        return None;
-    }
-    if receipt.requested.overrides != Overrides::default() {
-        return Some(SyncCommand::of(receipt, Command::Plan)?.step(Decide, DEPLOY));
-    }
     // With `repair` in the configuration, a sync also runs at the deployed commit.
-    if receipt.from.as_ref().and_then(ClusterVersion::revision) == receipt.revision {
-        return None;
+    let is_routine_repair = receipt.requested.overrides == Overrides::default()
+        && receipt.from.as_ref().and_then(ClusterVersion::revision) == receipt.revision;
+    if !receipt.is_undeployed || is_refused || lacks_key || is_routine_repair {
+        return Vec::new();
     }
-    Some(Step {
-        kind: Decide,
-        ..plain_sync(&format!("{DEPLOY} it"))
-    })
+
+    let attempt = Attempt::of(receipt, Command::Plan);
+    let Some(sync) = situation.sync_of(&attempt, "if the plan is as intended, deploy", "it") else {
+        return without_plan(super::decision(conditions));
+    };
+    let mut steps = vec![Step { kind: Decide, ..sync }];
+    if let Some(daemon) = situation.missing_daemon() {
+        daemon::wait_for_verdicts(&mut steps, daemon);
+    }
+    steps
 }
 
 impl Situation<'_> {
@@ -98,22 +102,41 @@ impl Situation<'_> {
         match &next.attempt {
             Some(attempt) if !self.may_fix(attempt) => None,
             Some(attempt) if attempt.plan.is_some() && !attempt.is_of_other_branch && !is_held => {
-                let mut step = plain_sync(&format!("deploy {}", self.commit_to_deploy()));
-                if self.has(Kind::HostsHolding) {
-                    step = step.which("may have failed before the restore");
-                    step.kind = Decide;
-                }
-                if self.has(Kind::HostsPaused) {
-                    step = step.which("ends the pause of host deploys");
-                }
-                if attempt.plan.as_ref()?.destroys_other_data {
-                    step = step.which(OVERWRITES);
-                    step.kind = Decide;
-                }
-                Some(step)
+                self.sync_of(attempt, "deploy", &self.commit_to_deploy())
             }
             _ => Some(Step::inspect("preview the next sync", Subject::Plan)),
         }
+    }
+
+    /// Returns the sync that a plan has shown, with its consequences; `None` if it would keep a failure.
+    ///
+    /// A sync with overrides names its commit instead of `object`.
+    fn sync_of(&self, planned: &Attempt, verb: &str, object: &str) -> Option<Step> {
+        if !self.may_fix(planned) {
+            return None;
+        }
+        let with_overrides = planned
+            .requested
+            .clone()
+            .filter(|it| it.overrides != Overrides::default());
+        let overwrites_unasked = with_overrides.is_none() && planned.plan.as_ref()?.destroys_other_data;
+        let mut step = match with_overrides {
+            Some(command) => command.step(Decide, verb),
+            None => plain_sync(&format!("{verb} {object}")),
+        };
+
+        if self.has(Kind::HostsHolding) {
+            step = step.which("may have failed before the restore");
+            step.kind = Decide;
+        }
+        if self.has(Kind::HostsPaused) {
+            step = step.which("ends the pause of host deploys");
+        }
+        if overwrites_unasked {
+            step = step.which(OVERWRITES);
+            step.kind = Decide;
+        }
+        Some(step)
     }
 
     /// Returns the step that finishes an interrupted sync or rollback of a commit.

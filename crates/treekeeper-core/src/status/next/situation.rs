@@ -1,7 +1,7 @@
 //! The questions about a cluster's conditions that the steps of several conditions share.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_sync::action::{Override, Overrides, RollbackBody, Step, Subject};
+use treekeeper_sync::action::{Override, Overrides, RollbackBody, Step, StepAction, Subject};
 use treekeeper_sync::gate::Blocker;
 
 use crate::promotion::{RetryScope, Wait};
@@ -101,6 +101,12 @@ impl<'a> Situation<'a> {
         overrides.force |= self.has(Kind::Stopped) || self.has(Kind::HostsConverging);
         Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
     }
+}
+
+/// Removes the step that shows the plan, for a reader who has it on the screen.
+pub(super) fn without_plan(mut steps: Vec<Step>) -> Vec<Step> {
+    steps.retain(|step| step.action != Some(StepAction::Show(Subject::Plan)));
+    steps
 }
 
 pub(super) fn distinct(all: impl Iterator<Item = Step>) -> Vec<Step> {

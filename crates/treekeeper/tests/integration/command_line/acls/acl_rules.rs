@@ -114,7 +114,7 @@ fn enforce_mode_sets_acls_and_restore_reverts_them() {
     Plan: 0 to create, 1 to change, 0 to delete, 2 ACLs to set.
     Plan for commit <second short> "Edit" (branch main):
     note: 2 znodes would be backed up first, to preserve the old ACLs
-    hint: if the plan is as intended, deploy it: `treekeeper sync`
+    hint: if the plan is as intended, deploy it, which overwrites data that is not in git (with a backup): `treekeeper sync`
     "#);
     assert_snapshot!(fixture.transcript("sync", 0), @r#"
     INFO VCS Version: <second>

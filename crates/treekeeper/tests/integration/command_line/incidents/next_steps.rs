@@ -178,3 +178,45 @@ fn status_suggests_a_plan_before_unpinning_when_the_failed_change_remains() {
     let status = fixture.run("status --fetch").stdout;
     assert!(!status.contains("first"), "{status}");
 }
+
+#[test]
+fn plan_and_status_offer_the_same_sync_with_the_same_consequences() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "rollback"));
+    fixture.push(2);
+    fixture.run("sync --wait").expect(0);
+    fixture.run("pause --reason migration").expect(0);
+    fixture.push(0);
+
+    for command in ["plan", "status --fetch -v"] {
+        let screen = fixture.both(&fixture.run(command));
+        assert_eq!(offered(&screen, "sync"), ["sync", "--wait"], "{screen}");
+        assert!(
+            screen.contains("which ends the pause of host deploys"),
+            "{screen}"
+        );
+    }
+    let screen = fixture.both(&fixture.run("plan --prune-roots"));
+    let sync = offered(&screen, "sync");
+    assert!(
+        sync.contains(&"--prune-roots") && sync.contains(&"--wait"),
+        "{screen}"
+    );
+}
+
+#[test]
+fn plan_that_keeps_a_failure_offers_the_rollback_and_no_plan() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "report"));
+    fixture.push(2);
+    fixture.run("sync --wait").expect(0);
+    fixture.push(0);
+    fixture.run("sync --wait").expect(9);
+    fixture.push_files(&[("app.zk", "/app\n  workers = 0\n"), ("README", "")]);
+
+    let screen = fixture.both(&fixture.run("plan"));
+    assert!(
+        screen.contains("treekeeper rollback") && !screen.contains("treekeeper plan"),
+        "{screen}"
+    );
+}

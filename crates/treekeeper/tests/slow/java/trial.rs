@@ -37,7 +37,14 @@ public class Shop implements SmartLifecycle {
     public void stop() {}
     public boolean isRunning() { return false; }
 
-    public static void main(String[] arguments) { SpringApplication.run(Shop.class, arguments); }
+    public static void main(String[] arguments) {
+        if (arguments.length == 0) {
+            SpringApplication.run(Shop.class);
+            return;
+        }
+        var application = new SpringApplication(Shop.class);
+        new Thread(() -> application.run()).start();
+    }
 }
 "#;
 
@@ -135,6 +142,12 @@ fn check(boot: &str, cloud: &str) {
                 "{mode} {launch}: {bad:?}"
             );
         }
+
+        let command =
+            format!("{common} {mode} -Dspring.application.name=good -jar shop.jar on-another-thread");
+        let threaded = trial(&directory, &command);
+        assert!(threaded.status.success(), "{mode}: {threaded:?}");
+        assert!(!directory.join("started").exists(), "{mode}");
     }
 }
 

@@ -75,6 +75,7 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
 
     let interrupts = Interrupts::listen()?;
     let (reloaded, reloads) = mpsc::channel(1);
+    let servers = connection.connect.clone();
     let agent = Agent::new(agent, connection)?.reloading(reloads);
     block_on_to_the_end(async |cancel| {
         // The first interrupt cancels the agent; a second one, or a slow shutdown, exits the process. SIGHUP
@@ -84,7 +85,7 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
             .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
         tokio::select! {
             ended = Box::pin(agent.run(options.once, &cancel)) => ended,
-            never = reload(signals, global, options, reloaded) => never,
+            never = reload(signals, global, options, &servers, reloaded) => never,
         }
     })?;
 
@@ -99,12 +100,16 @@ async fn reload<T>(
     mut signals: Signal,
     global: &Global,
     options: &AgentArgs,
+    servers: &str,
     reloaded: mpsc::Sender<Option<AgentSettings>>,
 ) -> T {
     while signals.recv().await.is_some() {
-        let read = global
-            .settings()
-            .and_then(|settings| settings.agent(options.original.file()));
+        let read = global.settings().and_then(|settings| {
+            if settings.connection()?.connect != servers {
+                say::warning("a change to zookeeper requires a restart");
+            }
+            settings.agent(options.original.file())
+        });
         let read = read.and_then(|settings| agent::check(&settings).map(|()| settings));
         if let Err(problem) = &read {
             say::warning(&format!(

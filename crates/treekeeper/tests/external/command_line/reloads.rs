@@ -4,6 +4,7 @@ use treekeeper_testkit::launcher::free_ports;
 
 use crate::support::fixture::{APP_FILES, Fixture};
 use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
 use crate::support::units;
 
 fn start(fixture: &Fixture, unit: &str) -> Foreground {
@@ -75,4 +76,24 @@ fn agent_reload_fails_if_the_configuration_is_invalid() {
     configure("deploy = ['echo']");
     assert_eq!(reload(&fixture, "agent", &agent), Ok(()));
     agent.line_with("reloaded");
+}
+
+#[test]
+fn agent_warns_that_a_reload_keeps_its_servers() {
+    let fixture = Fixture::synced(APP_FILES);
+    let treekeeper = Treekeeper::offline();
+    let run_directory = treekeeper.home().join("run");
+    let configure = |servers: &str| {
+        treekeeper.configure(&format!(
+            "zookeeper = {servers:?}\n[agent]\nhost = 'web-1'\nrun_directory = {run_directory:?}\ndeploy = ['true']"
+        ));
+    };
+    configure(&fixture.connect());
+    let mut agent = Foreground::start_with_messages(&treekeeper, &["agent"]);
+    agent.line_with("deployed");
+
+    configure("127.0.0.1:1");
+    agent.signal("-HUP");
+
+    agent.line_with("a change to zookeeper requires a restart");
 }

@@ -38,8 +38,9 @@ impl TreeFiles {
     /// Reads the named files, or the files of the named directories. Each directory is a layer over the earlier ones.
     ///
     /// # Errors
-    /// Fails if a file cannot be read or is not allowed in a commit, or if a directory has no tree files.
-    pub fn read(paths: &[PathBuf], limits: &ReadLimits) -> Result<TreeFiles, Problem> {
+    /// Fails if a file cannot be read or is not allowed in a commit, or if a directory has no tree files and neither
+    /// its repository file nor `rules` has a mount.
+    pub fn read(paths: &[PathBuf], limits: &ReadLimits, rules: &Rules) -> Result<TreeFiles, Problem> {
         let mut read = TreeFiles {
             files: Vec::new(),
             settings: Vec::new(),
@@ -65,7 +66,7 @@ impl TreeFiles {
                 read.committed.files.retain(exists);
                 for directory in paths {
                     let layer_directory = directory.strip_prefix(&common_root).unwrap_or(Path::new(""));
-                    read.add_directory(directory, &layer_directory.to_string_lossy())?;
+                    read.add_directory(directory, &layer_directory.to_string_lossy(), rules)?;
                 }
                 read.layers = Layers::of(paths.iter().map(|path| name_of(path)).collect());
                 read.directory = Some(common_root);
@@ -82,15 +83,21 @@ impl TreeFiles {
         Ok(read)
     }
 
-    fn add_directory(&mut self, directory: &Path, layer_directory: &str) -> Result<(), Problem> {
+    fn add_directory(
+        &mut self,
+        directory: &Path,
+        layer_directory: &str,
+        rules: &Rules,
+    ) -> Result<(), Problem> {
         let limits = self.limits.clone();
         let mut settings = git::read_settings(directory, &limits)?;
         if settings.is_some() && self.committed.ignores(&directory.join(SETTINGS_FILE)) {
             settings = None;
         }
+        let has_mounts = !rules.mounts.is_empty() || mounts_anything(settings.as_ref());
         let files = match git::read_committed(directory, &limits, &self.committed) {
             // A repository of mounts alone has no tree files.
-            Err(GitError::NoTreeFiles { .. }) if mounts_anything(settings.as_ref()) => Vec::new(),
+            Err(GitError::NoTreeFiles { .. }) if has_mounts => Vec::new(),
             files => files?,
         };
         let names = git::unread_files(directory)?;

@@ -247,7 +247,8 @@ impl ExistingRepository {
         if layers.is_empty() {
             return Ok(Ok(None));
         }
-        let result = TreeFiles::read(&layers, &self.limits)?.judge(&self.rules, &Decrypters::default())?;
+        let result = TreeFiles::read(&layers, &self.limits, &self.rules)?
+            .judge(&self.rules, &Decrypters::default())?;
         Ok(match result.diagnostics.first() {
             Some(error) => Err((error.code, printable(&error.message).into_owned())),
             None => Ok(result.desired),

@@ -126,7 +126,11 @@ fn read(
     directory: &Path,
     dialect: DialectArg,
 ) -> Result<Option<Seed>, Problem> {
-    let files = TreeFiles::read(&[directory.to_owned()], &git::ReadLimits::default())?;
+    let files = TreeFiles::read(
+        &[directory.to_owned()],
+        &git::ReadLimits::default(),
+        &settings.rules(),
+    )?;
     // Validate the files and build the desired tree, as `validate` does.
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let found = &verdict.diagnostics;

@@ -62,8 +62,9 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
 
     let settings = global.settings_without_cluster()?;
     let paths = paths(global, options, &settings);
-    let files = TreeFiles::read(&paths, &settings.read_limits())?;
-    let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
+    let rules = settings.rules();
+    let files = TreeFiles::read(&paths, &settings.read_limits(), &rules)?;
+    let verdict = files.judge(&rules, &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
 

@@ -325,6 +325,22 @@ fn invalid_settings_are_reported_with_their_position() {
 }
 
 #[test]
+fn validate_checks_a_repository_that_only_the_machine_configuration_mounts() {
+    let repository = Repository::new();
+    repository.commit(&[("spring/shop.yaml", "pool: 20\n")]);
+    let treekeeper = Treekeeper::offline();
+    treekeeper.configure("[[mount]]\nat = '/config'\nfrom = 'spring'\nlayout = 'leaves'\n");
+    treekeeper.run_in(&repository.path(), &["validate"]).expect(0);
+
+    repository.commit(&[("spring/shop.yaml", "pool: [\n")]);
+    let errors = treekeeper
+        .run_in(&repository.path(), &["validate"])
+        .expect(1)
+        .stderr;
+    assert!(errors.contains("spring/shop.yaml"), "{errors}");
+}
+
+#[test]
 fn validate_reads_the_layers_of_the_path_option() {
     let repository = Repository::new();
     repository.commit(&[

@@ -195,6 +195,10 @@ pub fn latin1(bytes: &[u8]) -> String {
 
 /// Returns whether an XML document has characters that cannot be read in the encoding that it declares.
 pub fn has_unknown_encoding(bytes: &[u8]) -> bool {
+    // UTF-16 without a byte order mark.
+    if bytes.starts_with(b"<\0?\0") || bytes.starts_with(b"\0<\0?") {
+        return true;
+    }
     xml::declared_encoding(bytes).is_some() && !bytes.is_ascii() && in_declared_encoding(bytes).is_none()
 }
 

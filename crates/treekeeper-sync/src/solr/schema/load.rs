@@ -3,12 +3,13 @@
 //! A review fails for these, so a fault that is only likely does not belong here.
 
 use std::collections::BTreeSet;
+use std::ptr;
 
 use treekeeper_sources::document::{Document, Format, has_unknown_encoding};
 
 use super::contradictions;
 use super::definition::Schema;
-use super::field::Family;
+use super::field::{FORM_PROPERTIES, Family};
 use super::finding::{Contradiction, Effect, SchemaChange};
 use super::resources::Resources;
 use crate::solr::cloud::OwnFiles;
@@ -47,8 +48,11 @@ fn faults(documents: &Documents, is_secret: impl Fn(&str) -> bool) -> BTreeSet<S
     if is_readable(schema) {
         found.extend(malformed(documents, schema_file));
         let definitions = Schema::of(schema, &mut Resources::new(&documents.files));
-        contradictions.extend(contradictions::of_schema(schema, &definitions));
-        contradictions.extend(of_schema(schema, &definitions));
+        let mut of_definitions = contradictions::of_schema(schema, &definitions);
+        of_definitions.extend(of_schema(schema, &definitions));
+        let read = read_by_solr(schema);
+        of_definitions.retain(|it| read.contains(&ptr::from_ref(it.element)));
+        contradictions.extend(of_definitions);
     }
 
     // A node can set a `${property}` to another value than its default.
@@ -57,6 +61,21 @@ fn faults(documents: &Documents, is_secret: impl Fn(&str) -> bool) -> BTreeSet<S
         .filter(|it| it.fault.effect == Effect::FailsToLoad && it.element.variables.is_empty());
     found.extend(certain.map(|it| it.fault));
     found
+}
+
+/// Returns the elements of a schema that Solr reads: it ignores definitions in other places.
+fn read_by_solr(schema: &Xml) -> BTreeSet<*const Element> {
+    let mut read = Vec::new();
+    for element in schema.root.iter().flat_map(|root| &root.children) {
+        read.push(element);
+        for child in &element.children {
+            let is_type = child.name.eq_ignore_ascii_case("fieldType");
+            if element.name == if is_type { "types" } else { "fields" } {
+                read.push(child);
+            }
+        }
+    }
+    read.into_iter().map(ptr::from_ref).collect()
 }
 
 /// Returns a fault for a document, or else for each of its parts, that is not well-formed.
@@ -94,9 +113,24 @@ fn of_config<'a>(config: &SolrConfig<'a>) -> Vec<Contradiction<'a>> {
         .parts
         .iter()
         .filter(|part| matches!(part.name.as_str(), "requestHandler" | "searchComponent"));
-    plugins
-        .flat_map(|plugin| lacking(plugin, &["name", "class"]))
-        .collect()
+    let mut found = Vec::new();
+    for plugin in plugins {
+        found.extend(lacking(plugin, &["name", "class"]));
+        for setting in plugin.descendants().filter(|it| is_invalid_integer(it)) {
+            let cause = format!("not a number, but an <{}>", setting.name);
+            found.push(Contradiction::new(
+                setting,
+                Effect::FailsToLoad,
+                setting.key(),
+                cause,
+            ));
+        }
+    }
+    found
+}
+
+fn is_invalid_integer(setting: &Element) -> bool {
+    matches!(setting.name.as_str(), "int" | "long") && setting.text.parse::<i64>().is_err()
 }
 
 /// Returns the faults of a schema that [`contradictions::of_schema`] does not find.
@@ -108,9 +142,16 @@ fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
         let fault =
             |subject: &str, cause: &str| Contradiction::new(element, Effect::FailsToLoad, subject, cause);
         match element.name.as_str() {
-            "field" => found.extend(lacking(element, &["name", "type"])),
+            "field" => {
+                found.extend(lacking(element, &["name", "type"]));
+                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+            }
             "dynamicField" => {
                 found.extend(lacking(element, &["name", "type"]));
+                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+                if element.attribute("default").is_some() {
+                    found.push(fault(name, "a dynamicField with a default"));
+                }
                 let is_pattern =
                     name.matches('*').count() == 1 && (name.starts_with('*') || name.ends_with('*'));
                 if !is_pattern && !name.is_empty() {
@@ -131,6 +172,19 @@ fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
         }
     }
     found
+}
+
+/// Returns why a field cannot have its attributes.
+fn property_fault(field: &Element, schema: &Schema) -> Option<String> {
+    for name in field.attributes.keys() {
+        let is_miscased = |known: &&str| known != name && known.eq_ignore_ascii_case(name);
+        if let Some(known) = FORM_PROPERTIES.into_iter().find(is_miscased) {
+            return Some(format!("defined with {name} instead of {known}"));
+        }
+    }
+    let field_type = schema.types.get(field.attribute("type")?)?;
+    let is_text = field_type.class == "TextField" && field_type.variables.is_empty();
+    (is_text && field.attribute("docValues") == Some("true")).then(|| "a TextField with docValues".to_owned())
 }
 
 /// Returns why a field cannot be the unique key.

@@ -336,12 +336,17 @@ no  | >id</uniqueKey> => >none</uniqueKey>
 no  | 'id' type='key' => 'id' type='key' multiValued='true'
 no  | 'id' type='key' => 'id' type='key' default='1'
 no  | 'id' type='key' => 'id' type='plong'
+no  | <!--S--> => <field name='new' type='key' multivalued='true'/>
+no  | <!--S--> => <dynamicField name='*_x' type='key' default='x'/>
+no  | <!--S--> => <fieldType name='new' class='solr.TextField'/><field name='new' type='new' docValues='true'/>
+no  | <str name='df'>id</str> => <str name='df'>id</str><int name='rows'>ten</int>
 no  | <!--C--> => <query>
 no  | <!--C--> => <requestHandler name='/new'/>
 no  | <!--C--> => <requestHandler class='solr.SearchHandler'/>
 no  | <!--C--> => <searchComponent name='new'/>
 no  | <!--C--> => <searchComponent class='solr.TermsComponent'/>
 yes | <!--C--> => <requestHandler name='/new' class='solr.SearchHandler' enable='false'/>
+yes | <!--S--> => <types><field name='new' type='strng'/></types>
 yes | <!--S--> => <dynamicField name='*' type='key'/>
 yes | <!--S--> => <copyField source='s*' dest='all'/>
 yes | <!--S--> => <fields><field name='new' type='key'/></fields>

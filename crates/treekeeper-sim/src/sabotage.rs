@@ -171,6 +171,10 @@ pub enum Bug {
     AgentForgetsWrites,
     /// A daemon does not store the write of `/hosts` that it has seen.
     DaemonForgetsHosts,
+    /// An approval from before the deployment of a commit still counts after a force push has removed that commit.
+    ApprovalOutlivesForcePush,
+    /// The plan of a new commit ends without a next step.
+    PlanOffersNoSync,
 }
 
 impl Bug {

@@ -1,6 +1,7 @@
 //! The operator of a fleet: stops, resumes, edits by hand, approves, queues actions and runs a plain `sync`.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::daemon::queue;
@@ -134,9 +135,12 @@ pub(super) async fn approve(fleet: &Rc<Fleet>) {
     let commit = newest
         .filter(|_| scene.setting.bug == Some(Bug::ApprovesNewest))
         .unwrap_or(reviewed);
-    let Ok(approval) = facts.approval(stage, Grant::Approve, &commit, "operator", clock.time()) else {
+    let Ok(mut approval) = facts.approval(stage, Grant::Approve, &commit, "operator", clock.time()) else {
         return;
     };
+    if scene.setting.bug == Some(Bug::ApprovalOutlivesForcePush) {
+        approval.at += Duration::from_secs(365 * 24 * 60 * 60);
+    }
     scene.world.count("promotion: approved");
     for (cluster, _) in facts
         .members

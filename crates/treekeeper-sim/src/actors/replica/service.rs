@@ -85,6 +85,27 @@ impl Service {
         }
     }
 
+    /// Returns the service of a command that has the daemon's configuration.
+    pub fn of_configured_command(fleet: &Rc<Fleet>, cluster: usize) -> Service {
+        let ClusterSettings { scene, rules, .. } = &fleet.clusters[cluster];
+        let promoter = scene.daemons.promoter.borrow().clone();
+        let membership = rules
+            .stage
+            .as_ref()
+            .zip(promoter)
+            .map(|(stage, promoter)| Membership {
+                name: stage.cluster.clone(),
+                promoter,
+                source: None,
+                stage: Some(stage.name.clone()),
+            });
+        Service {
+            rules: rules.clone(),
+            membership,
+            ..Service::of_command(fleet, cluster)
+        }
+    }
+
     pub(super) fn of_daemon(
         fleet: &Rc<Fleet>,
         cluster: usize,

@@ -125,7 +125,7 @@ impl OnCall {
 
     /// Returns the plan of the newest commit, if one can be made.
     pub(super) async fn plan(&self, cluster: usize) -> Option<Receipt> {
-        let service = Service::of_command(&self.fleet, cluster);
+        let service = Service::of_configured_command(&self.fleet, cluster);
         let mut connection = service.connect().await.ok()?;
         let request = SyncRequest {
             mode: Mode::Plan,

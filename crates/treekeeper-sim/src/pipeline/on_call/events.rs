@@ -128,7 +128,7 @@ impl OnCall {
         }
         self.scene(0).world.count("on call: needless rollbacks");
         let offers_retry = status
-            .steps()
+            .decision()
             .iter()
             .any(|step| matches!(step.run(), Some(Action::Retry(_))));
         if self.fleet.clusters[cluster].rules.is_in_stage && !offers_retry {

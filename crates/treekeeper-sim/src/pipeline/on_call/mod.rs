@@ -5,6 +5,7 @@
 mod claims;
 mod events;
 mod operator;
+mod screen;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

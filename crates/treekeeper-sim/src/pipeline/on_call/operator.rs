@@ -9,20 +9,20 @@ use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, r
 use treekeeper_core::promotion::{Cause, LedgerChange, VerdictState, Wait};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::status::{Attempt, ClusterCondition, ClusterStatus, Kind, next};
+use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
 use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::action::{
-    Action, Deployer, HealBody, Override, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind,
-    Subject, SyncBody,
+    Action, Deployer, HealBody, Override, Overrides, PauseBody, Step, StepAction, StepKind, Subject, SyncBody,
 };
 use treekeeper_sync::exchange::remember_host;
 use treekeeper_sync::gate::Blame;
 use treekeeper_sync::intervention::Command;
-use treekeeper_sync::remedies::{self, SyncCommand, safe_steps};
+use treekeeper_sync::remedies::SyncCommand;
 
+use super::screen::{first_action, rewind};
 use crate::actors::{self, Fleet, Hardware, Scene, Service};
 use crate::checker::Who;
 use crate::pipeline::incident::change_ledger;
@@ -91,7 +91,7 @@ impl OnCall {
         let status = self.status(cluster);
         let kinds: Vec<Kind> = status.conditions.iter().map(Kind::from).collect();
         let steps: Vec<String> = status
-            .steps()
+            .decision()
             .iter()
             .map(|step| step.phrase().to_string())
             .collect();
@@ -121,17 +121,21 @@ impl OnCall {
             .collect()
     }
 
-    /// Waits for the daemon, and then notes the failures and checks N1.
+    /// N7: returns whether a commit is an ancestor of the last one that has passed and is not suspect.
+    fn is_behind_proven(&self, cluster: usize, commit: &str) -> bool {
+        self.proven.get(&cluster).is_some_and(|proven| {
+            let ancestry = self.scene(0).repository.ancestry(commit, proven.as_str());
+            ancestry == Ancestry::Ancestor && !self.suspects.contains(proven)
+        })
+    }
+
+    /// Waits for the daemon, and then notes the failures and checks N1 and N7.
     pub(super) async fn settle(&mut self) {
         let scene = self.scene(0);
         scene.world.sleep(SETTLE).await;
         for cluster in 0..self.fleet.clusters.len() {
             let status = self.status(cluster);
             self.check_attribution(cluster, &status);
-            if status.word() == ClusterCondition::Ok {
-                self.proven
-                    .extend(status.commit().map(|commit| (cluster, commit.clone())));
-            }
             if let Some(verdict) = status
                 .verdict()
                 .filter(|verdict| verdict.state == VerdictState::Failed)
@@ -140,6 +144,23 @@ impl OnCall {
                 for value in self.bad_values(verdict.commit.as_str()) {
                     self.failed.insert((cluster, value));
                 }
+            }
+        }
+
+        for cluster in 0..self.fleet.clusters.len() {
+            let status = self.status(cluster);
+            let Some(commit) = status.commit() else {
+                continue;
+            };
+            if self.is_behind_proven(cluster, commit.as_str()) {
+                self.blame(
+                    "N7",
+                    cluster,
+                    "the cluster has gone behind a commit that has passed",
+                );
+            }
+            if status.word() == ClusterCondition::Ok {
+                self.proven.insert(cluster, commit.clone());
             }
         }
 
@@ -308,8 +329,8 @@ impl OnCall {
     pub(super) async fn follow(&mut self, cluster: usize) {
         let scene = self.scene(cluster);
         for _ in 0..=ACTS_MAX {
+            let steps = self.read_screen(cluster).await;
             let status = self.status(cluster);
-            let steps = status.steps();
             for (kind, count) in [
                 (Kind::Applying, "on call: incomplete syncs"),
                 (Kind::HostsBroken, "on call: broken hosts"),
@@ -320,8 +341,8 @@ impl OnCall {
                     scene.world.count(count);
                 }
             }
-            let Some(mut step) = self.first_action(cluster, &steps).await else {
-                if steps.is_empty() && status.word() != ClusterCondition::Ok {
+            let Some(mut step) = first_action(&steps) else {
+                if status.decision().is_empty() && status.word() != ClusterCondition::Ok {
                     self.blame("N2", cluster, "there is no step");
                 }
                 return;
@@ -344,12 +365,15 @@ impl OnCall {
                         author::push_other_service(&scene);
                     }
                 }
-                // The simulated repository has no merges, so the operator accepts a force push.
-                (StepKind::Decide, None) if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
-                    self.accept_force_push(cluster).await
-                }
-                // A step outside treekeeper names the znodes that a rollback has left.
-                (StepKind::Decide, None) => drop(operator::recover(&self.fleet, false).await),
+                (StepKind::Decide, None) => match rewind(&steps) {
+                    // The simulated repository has no merges, so the operator accepts a force push.
+                    Some((rewind, action)) => self.take(cluster, rewind, action).await,
+                    None if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
+                        self.accept_force_push(cluster).await
+                    }
+                    // A step outside treekeeper names the znodes that a rollback has left.
+                    None => drop(operator::recover(&self.fleet, false).await),
+                },
                 _ => scene.world.count("on call: waits"),
             }
             if step.kind != StepKind::Act {
@@ -359,37 +383,14 @@ impl OnCall {
         self.blame("N2", cluster, "five steps were not enough");
     }
 
-    /// Syncs with `--allow-rewind`. In a stage, that can deploy an ancestor of the last commit that has passed.
+    /// Syncs with `--allow-rewind` as the manual says, whatever the screen offers.
     pub(super) async fn accept_force_push(&mut self, cluster: usize) {
-        let scene = self.scene(cluster);
-        let status = self.status(cluster);
-        let goes_back = |proven: &Revision| {
-            let ancestry = |target: &Revision| scene.repository.ancestry(target.as_str(), proven.as_str());
-            status.target().map(ancestry) == Some(Ancestry::Ancestor)
-        };
-        self.proven
-            .retain(|other, proven| *other != cluster || !goes_back(proven));
-
         let accept = SyncBody {
             overrides: Overrides::from_iter([Override::AllowRewind]),
             ..SyncBody::default()
         };
-        self.run(cluster, Action::Sync(accept)).await
-    }
-
-    /// Returns the first step that acts. If only overrides follow the advice to run `plan`, its steps come first.
-    async fn first_action(&self, cluster: usize, steps: &[Step]) -> Option<Step> {
-        let first = steps.iter().find_map(after_looking)?;
-        let is_plan = |step: &Step| matches!(step.action, Some(StepAction::Show(Subject::Plan)));
-        if first.kind != StepKind::Override || !steps.first().is_some_and(is_plan) {
-            return Some(first);
-        }
-        let Some(receipt) = self.plan(cluster).await else {
-            return Some(first);
-        };
-        let attempt = Attempt::of(&receipt, remedies::Command::Plan);
-        let planned = next::after_refusal(attempt, &self.status(cluster).conditions);
-        planned.iter().find_map(after_looking).or(Some(first))
+        let of_manual = Step::new(StepKind::Decide, "accept the force push");
+        self.take(cluster, &of_manual, &Action::Sync(accept)).await
     }
 
     /// Replaces the number in a rollback by its commit, as its preview does.
@@ -452,21 +453,17 @@ impl OnCall {
         {
             self.blame("N3", cluster, "the step deploys a failed value");
         }
-        if let Action::Rollback(rollback) = action
-            && let Some(proven) = self.proven.get(&cluster)
-            && !self.suspects.contains(proven)
-            && self
-                .scene(0)
-                .repository
-                .ancestry(&rollback.target, proven.as_str())
-                == Ancestry::Ancestor
-        {
+        if named.is_some_and(|commit| self.is_behind_proven(cluster, commit)) {
             self.blame("N7", cluster, "the step goes behind a commit that has passed");
         }
         let is_bound = named.is_some()
             && named == step.commit.as_ref().map(Revision::as_str)
             && !step.consequences.is_empty();
-        if action.overrides().overrides_anything() && !is_bound {
+        if step
+            .run()
+            .is_some_and(|offered| offered.overrides().overrides_anything())
+            && !is_bound
+        {
             self.blame("N4", cluster, "the override is not bound to its commit");
         }
 
@@ -476,7 +473,7 @@ impl OnCall {
         self.run(cluster, action.clone()).await;
         self.settle().await;
         // Some decisions follow a repair, which this operator leaves to the end of the story.
-        let is_same = self.status(cluster).steps().first() == Some(step);
+        let is_same = self.status(cluster).decision().first() == Some(step);
         if is_same && !before.has(Kind::HostsBroken) {
             self.blame("N16", cluster, "the first step is back after it was followed");
         }
@@ -505,25 +502,4 @@ fn holds_failed_change(status: &ClusterStatus) -> bool {
         .iter()
         .any(|held| is_same_change(&held.wait))
         || (status.holds_successor() && status.codes().contains(&Code::FAILED_COMMIT))
-}
-
-/// Returns a step unless it only shows something. The preview of a rollback that no other step offers ends in that
-/// rollback: it prunes, or only the history knows its target. The drift's screen offers the capture.
-fn after_looking(step: &Step) -> Option<Step> {
-    match &step.action {
-        Some(StepAction::Show(Subject::Rollback(rollback)))
-            if rollback.prune_roots || step.commit.is_none() =>
-        {
-            let rollback = RollbackBody {
-                allow_delete: Some(1_000),
-                ..RollbackBody::clone(rollback)
-            };
-            Some(Step {
-                kind: StepKind::Decide,
-                ..step.clone().running(Action::Rollback(rollback))
-            })
-        }
-        Some(StepAction::Show(Subject::Drift)) => Some(safe_steps::capture(&[], false)),
-        _ => (step.kind != StepKind::Inspect).then(|| step.clone()),
-    }
 }

@@ -45,6 +45,8 @@ pub(super) struct StageEvaluator<'a> {
     now: Timestamp,
     /// The newest commit that the stage has rejected.
     floor: Option<&'a Revision>,
+    /// When the stage last deployed a commit that it still has, and that a force push has removed from the branch.
+    removed_since: Option<Timestamp>,
     /// Whether any cluster has unreadable pauses, so that each need not search the fleet for one.
     has_unread_stops: bool,
     /// A cache, by commit and approval: each entry takes a pass over the fleet, and every cluster of the stage needs
@@ -130,7 +132,12 @@ impl Facts {
 impl<'a> StageEvaluator<'a> {
     pub(super) fn new(facts: &'a Facts, index: usize, now: Timestamp) -> StageEvaluator<'a> {
         let floor = facts.branch.newest(facts.rejected(index));
+        let removed = facts.members_of(index).filter_map(|member| {
+            let current = member.current().filter(|it| facts.branch.age(it).is_none())?;
+            Some(member.verdict(current).map_or(now, |verdict| verdict.since))
+        });
         StageEvaluator {
+            removed_since: removed.max(),
             facts,
             index,
             stage: &facts.stages[index],
@@ -165,11 +172,9 @@ impl<'a> StageEvaluator<'a> {
             .members()
             .flat_map(|member| member.current().into_iter().chain(&member.health.applying));
         let owned: BTreeSet<&Revision> = owned.collect();
-        let held = branch.newest(
-            owned
-                .into_iter()
-                .filter(|it| self.facts.rejection(self.index, it).is_none()),
-        );
+        let held = branch.newest(owned.into_iter().filter(|it| {
+            self.facts.rejection(self.index, it).is_none() && self.counts(it, || self.first_deployed(it))
+        }));
         let kept_until = held.and_then(|held| self.kept_until(held));
 
         // While the held commit awaits its verdict, only a promoted commit may replace it.
@@ -248,19 +253,28 @@ impl<'a> StageEvaluator<'a> {
 
     /// Returns the commits that the first cluster of an earlier stage has passed.
     fn passed_in(&self, stage: usize) -> Vec<&'a Revision> {
-        let branch = &self.facts.branch;
         let first = self.facts.members_of(stage).next();
         let verdicts = first.map_or(&[][..], |it| &it.health.ledger.verdicts);
-        // The branch cannot order a commit that a force push has removed, but the ledger can.
-        let is_removed = |commit| {
-            branch.age(commit).is_none() && self.members().any(|member| member.current() == Some(commit))
-        };
-        let removed = verdicts.iter().rposition(|it| is_removed(&it.commit));
-        let passed = verdicts.iter().enumerate().filter(|(place, verdict)| {
-            verdict.state == VerdictState::Passed
-                && (Some(*place) > removed || branch.tip() == Some(&verdict.commit))
-        });
-        passed.map(|(_, verdict)| &verdict.commit).collect()
+        let passed = verdicts.iter().filter(|it| it.state == VerdictState::Passed);
+        let commits = passed.map(|verdict| &verdict.commit);
+        commits
+            .filter(|commit| self.counts(commit, || self.first_deployed(commit)))
+            .collect()
+    }
+
+    /// Returns whether a commit's pass, approval, promotion or deployment, `recorded` at some time, can move the stage.
+    ///
+    /// The branch cannot order a commit that a force push has removed. Whatever was recorded before that commit was
+    /// deployed may be of one of its ancestors, to which the stage must not return.
+    fn counts(&self, commit: &Revision, recorded: impl FnOnce() -> Option<Timestamp>) -> bool {
+        self.removed_since
+            .is_none_or(|since| self.facts.branch.tip() == Some(commit) || recorded() > Some(since))
+    }
+
+    /// Returns when any cluster first had a commit. A slow stage can pass it long after a later one was promoted.
+    fn first_deployed(&self, commit: &Revision) -> Option<Timestamp> {
+        let verdicts = self.facts.members.iter().filter_map(|it| it.verdict(commit));
+        verdicts.map(|verdict| verdict.since).min()
     }
 
     /// Returns until when the stage keeps its commit; `None` if the commit has passed, cannot pass, or has timed out.
@@ -453,7 +467,8 @@ impl<'a> StageEvaluator<'a> {
     fn is_valid(&self, approval: &Approval) -> bool {
         let branch = &self.facts.branch;
         let was_known = approval.despite.as_ref() == self.floor && branch.age(&approval.commit).is_some();
-        was_known || branch.is_newer(&approval.commit, self.floor)
+        (was_known || branch.is_newer(&approval.commit, self.floor))
+            && self.counts(&approval.commit, || Some(approval.at))
     }
 
     fn closed(&self) -> Option<Wait> {

@@ -155,16 +155,44 @@ fn passed_commit_gets_no_warning_for_a_change_that_failed_elsewhere() {
     assert!(facts.rejection_warning(0, &commit('2')).is_some());
 }
 
+/// Returns a fleet after a force push. Each commit was first deployed at the second of its digit.
+fn rewritten(branch: &str, dev: &str, prod: &[&str]) -> Facts {
+    let mut facts = fleet('5', &[dev], prod);
+    facts.branch = Arc::new(Branch::new(branch.chars().map(commit).collect()));
+    for member in &mut facts.members {
+        for verdict in &mut Arc::make_mut(&mut member.health.ledger).verdicts {
+            verdict.since = at(verdict.commit.as_str()[..1].parse().unwrap());
+        }
+    }
+    facts
+}
+
 #[test]
 fn force_push_reverts_a_stage_only_if_the_branch_was_rewound() {
-    let rewritten = |branch: &str, dev: &str| {
-        let mut facts = fleet('1', &[dev], &["1+ 3+"]);
-        facts.branch = Arc::new(Branch::new(branch.chars().map(commit).collect()));
-        aims(&facts, 0)
-    };
-    assert_eq!(rewritten("421", "1+ 2+ 3+"), "dev-1: 4");
-    assert_eq!(rewritten("421", "1+ 2+ 3+ 4+"), "prod-1: 4");
-    assert_eq!(rewritten("21", "1+ 2+ 3+ 2"), "prod-1: 2");
+    let aims = |branch, dev, prod| aims(&rewritten(branch, dev, prod), 0);
+    assert_eq!(aims("421", "1+ 2+ 3+", &["1+ 3+"]), "dev-1: 4");
+    assert_eq!(aims("421", "1+ 2+ 3+ 4+", &["1+ 3+"]), "prod-1: 4");
+    assert_eq!(aims("5421", "1+ 2+ 3+ 4+ 5", &["1+ 3+"]), "prod-1: 4");
+    assert_eq!(aims("21", "1+ 2+ 3+ 2", &["1+ 3+"]), "prod-1: 2");
+    // The removed commit was promoted past dev.
+    assert_eq!(aims("421", "1+ 2+", &["1+ 3+"]), "dev-1: 4");
+    // One cluster of the stage never had the removed commit.
+    assert_eq!(aims("421", "1+ 2+ 3+", &["1+ 2+ 3+", "1+ 2+"]), "dev-1: 4");
+}
+
+#[test]
+fn force_push_cancels_the_grants_from_before_the_removed_commit() {
+    for kind in [Grant::Approve, Grant::Promote] {
+        let granted_at = |second| {
+            let mut facts = rewritten("421", "1+ 2+ 3+ 4+", &["1+ 2+ 3+"]);
+            prod(&mut facts).needs_approval = true;
+            let approval = facts.approval(1, kind, &commit('2'), "ada", at(second)).unwrap();
+            Arc::make_mut(&mut facts.members[1].health.ledger).approve(approval);
+            aims(&facts, 9)
+        };
+        assert_eq!(granted_at(2), "prod-1: 4, but stage prod requires an approval");
+        assert_eq!(granted_at(5), "prod-1: 2");
+    }
 }
 
 #[test]

@@ -24,12 +24,16 @@ impl Situation<'_> {
             return vec![Step::inspect("review the errors", Subject::Plan), push_fix()];
         }
 
+        let lifts: Vec<LiftBlocker> = attempt.blockers.iter().map(Blocker::lift).collect();
+        let is_force_pushed = lifts.contains(&LiftBlocker::Rewritten) || lifts.contains(&LiftBlocker::Behind);
         let mut steps = Vec::new();
-        for lift in attempt.blockers.iter().map(Blocker::lift) {
+        for lift in lifts {
             let has_other_steps = match lift {
                 LiftBlocker::Stop => self.has(Kind::Stopped),
                 LiftBlocker::Pin => self.has(Kind::Pinned),
                 LiftBlocker::FailedCommit => self.has(Kind::HostsAtFault) && self.has(Kind::RolledBack),
+                // A force push can be accepted only after the approval, which therefore comes first.
+                LiftBlocker::Approval { .. } if is_force_pushed => false,
                 LiftBlocker::Approval { .. } | LiftBlocker::Promotion(_) | LiftBlocker::Turn => {
                     self.has(Kind::HeldBack)
                 }

@@ -5,6 +5,7 @@ pub(super) mod fleet;
 pub(super) mod fleet_actions;
 pub(super) mod fleet_commits;
 pub(super) mod fleet_serve;
-pub(super) mod missed_stops;
+pub(super) mod force_pushes;
+mod missed_stops;
 mod next_steps;
 pub(super) mod staged;

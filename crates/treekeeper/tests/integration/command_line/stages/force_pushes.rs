@@ -1,0 +1,45 @@
+//! A force push of the commit that a stage has deployed.
+
+use crate::support::fixture::Fixture;
+
+const SHOP: (&str, &str) = ("shop.zk", "/app\n  /shop\n");
+const BOTH: (&str, &str) = ("shop.zk", "/app\n  /shop\n  /till\n    url = 'db-1'\n");
+
+/// Returns dev and prod, which have deployed the shop and then the till.
+fn released(settings: &str) -> Fixture {
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+    fixture.configure_clusters(&format!(
+        "{settings}\n[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true"
+    ));
+    for file in [SHOP, BOTH] {
+        let commit = fixture.push_files(&[file]);
+        fixture.run("sync --wait --cluster dev-1").expect(0);
+        fixture.run(&format!("approve prod {commit} --yes")).expect(0);
+        fixture.run("sync --wait --cluster prod-1").expect(0);
+    }
+    fixture
+}
+
+#[test]
+fn stage_waits_for_the_approval_of_a_reworded_commit() {
+    for settings in ["", "git.history = 'any'"] {
+        let fixture = released(settings);
+        let deployed = fixture.version_of("prod-1");
+        fixture.repository.git(&["commit", "--amend", "-m", "Reworded"]);
+        let reworded = fixture.repository.git(&["rev-parse", "HEAD"]);
+        fixture
+            .run("sync --wait --allow-rewind --cluster dev-1")
+            .expect(0);
+
+        let refusal = fixture.run("sync --allow-rewind --cluster prod-1").stderr;
+        assert!(refusal.contains("requires an approval"), "{refusal}");
+        assert_eq!(fixture.version_of("prod-1"), deployed);
+        let status = fixture.run("status --cluster prod-1").stdout;
+        let first = status.lines().find(|line| line.starts_with("next"));
+        assert!(first.unwrap().contains("treekeeper approve prod"), "{status}");
+
+        fixture.run(&format!("approve prod {reworded} --yes")).expect(0);
+        fixture.run("sync --allow-rewind --cluster prod-1").expect(0);
+        assert_eq!(fixture.json("prod-1", "/app/till")["url"], "db-1");
+    }
+}

@@ -13,7 +13,7 @@ use super::{Deployment, Evaluated};
 use crate::gate::Relation;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{CommitChoice, FailureKind, Scope};
+use crate::operation::{FailureKind, Scope};
 
 /// The maximum number of interrupted commits, and of rolled-back commits, that the state records.
 const REMEMBERED_MAX: usize = 8;
@@ -131,12 +131,12 @@ impl<'a> Deployment<'a> {
         is_unknown || is_adopted || (self.versions.is_other_meaning() && self.versions.moved_from().is_none())
     }
 
-    /// Returns whether the branch no longer has the deployed commit, as after a force push.
+    /// Returns whether the branch may no longer have the deployed commit, as after a force push. A sync of a named
+    /// commit does not read the branch.
     pub fn is_deployed_commit_dropped(&self) -> bool {
         match self.target.relation.as_ref().map(|(relation, _)| relation) {
             None | Some(Relation::Same | Relation::Forward) => false,
-            Some(Relation::Backward) => self.options.wanted == CommitChoice::Newest,
-            Some(Relation::Diverged) => self.policy.intent != Intent::Rollback,
+            Some(Relation::Backward | Relation::Diverged) => self.policy.intent != Intent::Rollback,
             Some(Relation::Unknown) => true,
         }
     }

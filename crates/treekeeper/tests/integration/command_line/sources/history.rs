@@ -202,6 +202,7 @@ fn syncing_an_older_commit_requires_allow_rewind() {
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     ~ /a
     Synced to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
     "#);

@@ -43,3 +43,19 @@ fn stage_waits_for_the_approval_of_a_reworded_commit() {
         assert_eq!(fixture.json("prod-1", "/app/till")["url"], "db-1");
     }
 }
+
+#[test]
+fn data_that_a_force_push_only_drops_is_backed_up() {
+    let fixture = released("");
+    fixture.repository.git(&["reset", "--hard", "HEAD~"]);
+    let tip = fixture.repository.git(&["rev-parse", "HEAD"]);
+
+    for options in [
+        "--wait --cluster dev-1",
+        &format!("--revision {tip} --cluster prod-1"),
+    ] {
+        let output = fixture.run(&format!("sync --allow-rewind {options}")).expect(0);
+        let synced = output.stdout + &output.stderr;
+        assert!(synced.contains("Saved 1 znode"), "{synced}");
+    }
+}

@@ -55,13 +55,20 @@ impl Situation<'_> {
         (!self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_)))).then(safe_steps::show_drift)
     }
 
-    /// Returns whether the sync of the next commit is known neither to be blocked by the drift nor to overwrite it.
+    /// Returns whether the next commit is blocked by something else than the drift, or is known to spare it.
     pub(super) fn is_drift_beside_next_commit(&self) -> bool {
         let Some(attempt) = self.next_commit().and_then(|next| next.attempt.as_ref()) else {
             return false;
         };
         let is_spared = attempt.plan.as_ref().is_some_and(|plan| plan.spares_drift);
-        (is_spared || attempt.needs_another_commit)
+        // A commit that only waits for its stage would overwrite the drift as soon as it is admitted.
+        let is_blocked = attempt.blockers.iter().any(|blocker| {
+            !matches!(
+                blocker.lift(),
+                LiftBlocker::Approval { .. } | LiftBlocker::Promotion(_) | LiftBlocker::Turn
+            )
+        });
+        (is_spared || is_blocked || attempt.needs_another_commit)
             && !self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Drift | LiftBlocker::Conflict(_)))
     }
 }

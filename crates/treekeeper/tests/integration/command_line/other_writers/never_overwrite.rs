@@ -284,3 +284,17 @@ fn changes_of_an_amended_commit_are_not_taken_for_manual_edits() {
     assert_eq!(values(&fixture), [1, 3, 7]);
     assert!(!fixture.session().exists("/app/dropped"));
 }
+
+#[test]
+fn force_push_is_decided_before_drift_that_does_not_block_it() {
+    let fixture = Fixture::synced(&[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 2))]);
+    fixture.run("sync").expect(0);
+    fixture.session().set("/app/theirs", b"{\"n\":7}");
+    fixture.repository.git(&["commit", "--amend", "-m", "Reworded"]);
+
+    let status = fixture.run("status --fetch").stdout;
+
+    let first = status.lines().find(|line| line.starts_with("next"));
+    assert!(first.unwrap().contains("restore the branch"), "{status}");
+}

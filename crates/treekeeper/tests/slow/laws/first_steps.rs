@@ -24,6 +24,21 @@ const OVERRIDES: [&str; 5] = [
     "--outside-stages",
 ];
 
+/// Where git is sent during an outage.
+const MISSING_REPOSITORY: &str = "/missing/repository";
+/// The parts of a hint that ask for a change of the cluster or of git, or for the repair of git's access.
+const ACTIONS: [&str; 9] = [
+    "`treekeeper sync",
+    "`treekeeper rollback",
+    "`treekeeper resume",
+    "`treekeeper retry",
+    "`treekeeper unpin",
+    "`treekeeper capture",
+    "push a fix",
+    "revert them in git",
+    "`git ls-remote",
+];
+
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Good,
@@ -115,9 +130,15 @@ impl Scene {
             Event::Version => "set /hosts version=1",
             Event::GitDown => {
                 // Only fetches fail, so the health check can still read the repository.
-                let home = self.fixture.treekeeper.home();
-                return std::fs::write(home.join(".gitconfig"), "[protocol \"file\"]\nallow = never\n")
-                    .unwrap();
+                let url = self.fixture.repository.url();
+                let redirect = format!("[url \"{MISSING_REPOSITORY}\"]\ninsteadOf = {url}\n");
+                self.fixture.treekeeper.file(".gitconfig", &redirect);
+                for cluster in self.clusters {
+                    let fetch = self.fixture.run(&format!("status --fetch --cluster {cluster}"));
+                    let shown = fetch.stdout + &fetch.stderr;
+                    assert!(shown.contains(MISSING_REPOSITORY), "{shown}");
+                }
+                return;
             }
             Event::Edit => "set /app manual=1",
             Event::Stop => "stop",
@@ -178,10 +199,8 @@ impl Scene {
     fn look(&self, step: &Value, story: &str) {
         let command = step["command"].as_str().unwrap();
         let output = self.fixture.run(command.strip_prefix("treekeeper ").unwrap());
-        let is_action = |hint: &str| !hint.contains("`treekeeper plan") && !hint.contains("`treekeeper diff");
-        let mut hints = output.stderr.lines().filter(|line| line.starts_with("hint: "));
         assert!(
-            hints.any(is_action),
+            offers_action(&output.stderr),
             "{story}\n{command}\n{}{}",
             output.stdout,
             output.stderr
@@ -215,7 +234,7 @@ impl Scene {
             }
             let verdicts = self.fixture.json(cluster, "/treekeeper/promotion").to_string();
             let output = self.fixture.run(command.strip_prefix("treekeeper ").unwrap());
-            if output.stderr.contains("transport 'file' not allowed") {
+            if output.stderr.contains(MISSING_REPOSITORY) {
                 return taken;
             }
             assert_eq!(output.status, 0, "{story}\n{command}\n{}", output.stderr);
@@ -229,6 +248,14 @@ impl Scene {
         }
         panic!("{story}: {STEPS_MAX} steps were not enough");
     }
+}
+
+/// Returns whether a screen has a hint that changes something. A preview changes nothing.
+fn offers_action(screen: &str) -> bool {
+    let hints = screen.lines().filter_map(|line| line.strip_prefix("hint: "));
+    hints
+        .filter(|hint| !hint.contains("--dry-run"))
+        .any(|hint| ACTIONS.iter().any(|action| hint.contains(action)))
 }
 
 fn check(clusters: &'static [&'static str]) {
@@ -246,6 +273,7 @@ fn check(clusters: &'static [&'static str]) {
             .collect();
         // Most random sequences end at a person's decision.
         sequences.push(vec![Bad, Readme]);
+        sequences.push(vec![Pushed, GitDown]);
         sequences.push(match on_failure {
             "report" => vec![Invalid],
             "stop" => vec![Version],
@@ -277,6 +305,18 @@ fn check(clusters: &'static [&'static str]) {
         clusters.len()
     );
     assert!(median <= MEDIAN_LINES_MAX, "{heights:?}");
+}
+
+#[test]
+fn hints_that_only_show_more_are_no_action() {
+    for hint in [
+        "see the state: `treekeeper status`",
+        "preview the rollback: `treekeeper rollback 1 --dry-run`",
+        "`treekeeper explain TK1003` says more",
+    ] {
+        assert!(!offers_action(&format!("hint: {hint}")), "{hint}");
+    }
+    assert!(offers_action("hint: deploy it: `treekeeper sync --wait`"));
 }
 
 #[test]

@@ -22,7 +22,10 @@ pub(super) fn messages(
     };
     let mut joined = Vec::new();
     let mut messages = Vec::new();
-    for (news, part) in news.iter().filter(|(news, _)| events.contains(&news.event)) {
+    for (news, part) in news
+        .iter()
+        .filter(|(news, part)| part.is_selected(news.event, events))
+    {
         let mut message = news.clone();
         let is_told = match part {
             Part::Failure { is_repeat } => {
@@ -35,7 +38,7 @@ pub(super) fn messages(
             }
             Part::AutomaticRollback => joined.contains(&&news.commit),
             Part::Return => events.contains(&Event::RolledBack) || !joined.is_empty(),
-            Part::EarlyFailure | Part::Alone => false,
+            Part::EarlyFailure | Part::ManualRollback | Part::Alone => false,
         };
         if !is_told {
             message.named = named_commits(&message, status);

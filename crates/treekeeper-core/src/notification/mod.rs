@@ -12,6 +12,8 @@ mod status;
 mod text;
 mod verdicts;
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
@@ -62,7 +64,8 @@ pub enum Event {
     GitStale,
     /// A deployment has failed in a reload, in a health check or on a host.
     DeploymentFailed,
-    /// The cluster has been rolled back from a failed deployment.
+    /// The cluster has been rolled back from a failed deployment. A recipient without `synced` also gets every other
+    /// rollback by hand.
     RolledBack,
     /// A commit is waiting for an approval.
     ApprovalRequired,
@@ -92,6 +95,15 @@ enum Part {
     AutomaticRollback,
     /// The deployment that a `rolled-back` event reports too.
     Return,
+    /// A rollback by hand that a `synced` event reports too. Only recipients without that event get it.
+    ManualRollback,
+}
+
+impl Part {
+    /// Returns whether a recipient that has selected these events gets an event with this part.
+    fn is_selected(self, event: Event, selection: &BTreeSet<Event>) -> bool {
+        selection.contains(&event) && !(self == Part::ManualRollback && selection.contains(&Event::Synced))
+    }
 }
 
 /// The longest text of a message, in characters.

@@ -158,9 +158,11 @@ impl NotifiedState {
         let deployed = report.commit().map(ToString::to_string);
         let allowed = self.of_allowances(report);
         if deployed.is_some() && (self.commit != deployed || allowed.is_some()) {
-            self.commit.clone_from(&deployed);
+            let previous = std::mem::replace(&mut self.commit, deployed.clone());
+            let previous = previous.and_then(|commit| Revision::parse(&commit));
             self.refused = None;
-            news.push(deployment(report, &allowed.unwrap_or_default()));
+            let events = deployment(report, previous.as_ref(), &allowed.unwrap_or_default(), &news);
+            news.extend(events);
         }
         for text in self.of_steps(report) {
             news.push(alone(Event::AfterSyncFailed, text, report.commit()));
@@ -339,23 +341,51 @@ impl NotifiedState {
     }
 }
 
-/// Returns the event of a new deployment, which may be a rollback.
-fn deployment(status: &ClusterStatus, allowed: &str) -> (News, Part) {
+/// Returns the events of a new deployment, which may be a rollback from the `previous` commit. `earlier` has the other
+/// events of the same observation.
+fn deployment(
+    status: &ClusterStatus,
+    previous: Option<&Revision>,
+    allowed: &str,
+    earlier: &[(News, Part)],
+) -> Vec<(News, Part)> {
     let undone = status.known.state().and_then(|state| state.undone_deployment());
-    let text = match undone.zip(verdicts::pin(status)) {
-        Some((undone, pin)) if pin.commit == undone.at => {
-            verdicts::by_hand(&undone.commit, pin) + &overwritten(status, Some(undone.commit.as_str()))
-        }
-        _ => format!("Deployed {}.", short(status.commit())),
-    };
+    let undone = undone.map(|undone| &undone.commit);
     let warnings = returned_changes(status) + allowed;
+    let synced = |text: String, is_reported: bool| {
+        let part = if is_reported && warnings.is_empty() {
+            Part::Return
+        } else {
+            Part::Alone
+        };
+        let text = text + &warnings;
+        (
+            News::new(Event::Synced, text.into(), status.commit(), status),
+            part,
+        )
+    };
 
-    let verdict = undone.and_then(|undone| status.reading()?.ledger()?.verdict(&undone.commit));
-    let is_return = warnings.is_empty() && verdict.is_some_and(|it| it.state == VerdictState::Failed);
-    (
-        News::new(Event::Synced, (text + &warnings).into(), status.commit(), status),
-        if is_return { Part::Return } else { Part::Alone },
-    )
+    let pin = verdicts::pin(status).filter(|pin| Some(&pin.commit) == status.commit());
+    let left = previous.filter(|previous| Some(*previous) != status.commit());
+    let Some((pin, from)) = pin.zip(left.or(undone)) else {
+        let verdict = undone.and_then(|undone| status.reading()?.ledger()?.verdict(undone));
+        let has_failed = verdict.is_some_and(|it| it.state == VerdictState::Failed);
+        return vec![synced(
+            format!("Deployed {}.", short(status.commit())),
+            has_failed,
+        )];
+    };
+
+    // A verdict reports only the first rollback from its commit, and only if that has failed.
+    let is_reported = earlier.iter().any(|(news, _)| news.event == Event::RolledBack);
+    let by_hand = verdicts::by_hand(from, pin);
+    let losses = overwritten(status, undone.map(Revision::as_str));
+    let mut events = vec![synced(format!("{by_hand}{losses}"), is_reported)];
+    if !is_reported {
+        let rolled_back = News::new(Event::RolledBack, by_hand.into(), Some(from), status);
+        events.push((rolled_back, Part::ManualRollback));
+    }
+    events
 }
 
 /// Returns the sentence about the other clients' writes that the rollback from a commit has overwritten, if any.

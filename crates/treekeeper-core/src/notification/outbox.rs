@@ -135,7 +135,7 @@ impl Outbox {
             match &sink.interest {
                 Subscription::Events(events) => {
                     let is_selected = |(news, part): &&(News, Part)| {
-                        events.contains(&news.event) && *part != Part::EarlyFailure
+                        part.is_selected(news.event, events) && *part != Part::EarlyFailure
                     };
                     for (news, part) in news.iter().filter(is_selected) {
                         self.add_news(&sink.name, news.clone(), *part, nonce, now);

@@ -123,6 +123,28 @@ fn stop_has_a_message_of_its_own() {
 }
 
 #[test]
+fn rollback_by_hand_is_reported_after_an_automatic_one() {
+    let chats = Chats::start(Some("rollback"), &["", "events = ['rolled-back']"]);
+    let second = chats.fixture.push(2);
+    chats.fixture.wait_for_verdict("", &second, "passed");
+    chats.fixture.push(0);
+    chats.wait_for("rolled back");
+
+    chats.fixture.run(&format!("rollback {}", chats.good)).expect(0);
+    chats.wait_for("by hand");
+
+    for chat in 0..2 {
+        let messages = chats.since(chat, &second);
+        let by_hand = Vec::from_iter(messages.iter().filter(|text| text.contains("by hand")));
+        assert_eq!(by_hand.len(), 1, "{messages:?}");
+        assert!(
+            by_hand[0].contains("from NEW") && by_hand[0].contains("to GOOD"),
+            "{messages:?}"
+        );
+    }
+}
+
+#[test]
 fn rollback_by_hand_names_its_author_and_reason() {
     for (on_failure, workers, event) in [(None, 2, "Deployed"), (Some("report"), 0, "failed")] {
         let chats = Chats::start(on_failure, &[""]);

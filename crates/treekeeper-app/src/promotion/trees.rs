@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
-use treekeeper_model::{DesiredTree, Ownership, Revision};
+use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
@@ -63,6 +63,18 @@ impl TreeReader {
             Ok(Written::between(commit, before, &after))
         };
         blocking(read).await
+    }
+
+    /// Returns the znodes that a commit's `ignore` entries name without a wildcard; `None` if the mirror lacks it.
+    pub async fn ignored_znodes(self, commit: Revision) -> Option<Vec<ZnodePath>> {
+        let read = move || {
+            Ok(self
+                .repository
+                .source(None)
+                .tree_in_mirror(&commit, &self.rules)?)
+        };
+        let tree = blocking(read).await.ok()??;
+        Some(Vec::from_iter(tree.ownership.ignored_znodes()))
     }
 
     /// Returns how much of a failed change a commit would bring back; `None` if the change cannot be read.

@@ -222,6 +222,10 @@ impl Service for ClusterService {
         self.trees().ok()?.failed_change(since, failed).await
     }
 
+    async fn ignored_znodes(&self, commit: &Revision) -> Option<Vec<ZnodePath>> {
+        self.trees().ok()?.ignored_znodes(commit.clone()).await
+    }
+
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
         let unwatched = || Problem::error("the cluster does not record verdicts");
         let mut known = self.health()?.ok_or_else(unwatched)?.written.lock().await;

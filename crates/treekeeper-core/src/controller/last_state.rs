@@ -38,6 +38,9 @@ pub struct LastState {
     pub state_czxid: Option<i64>,
     /// The ids of syncs that the state no longer lists, newest last. They identify an older copy of the znodes.
     pub earlier_sync_ids: Vec<String>,
+    /// Whether the cluster has no trace of a sync: neither a state nor a history.
+    #[serde(skip)]
+    pub is_empty: bool,
 }
 
 /// How far one record has advanced.
@@ -69,6 +72,7 @@ impl LastState {
 
         LastState {
             generation: state.map_or(0, |state| state.generation),
+            is_empty: state.is_none() && !cluster.is_state_gone,
             sync_ids,
             earlier_sync_ids,
             hosts_created_ms: hosts.and_then(|node| node.created_ms),
@@ -98,6 +102,11 @@ impl LastState {
 
         let mut records = self.positions(seen).into_iter().zip(seen.positions(seen));
         records.any(|record| matches!(record, (Some(now), Some(before)) if now.is_older_than(&before)))
+    }
+
+    /// Returns whether the cluster has lost all records of the syncs in `seen`.
+    pub fn is_emptied(&self, seen: &LastState) -> bool {
+        self.is_empty && seen.generation > 0
     }
 
     /// Returns whether both states come from the same data, whatever their addresses.

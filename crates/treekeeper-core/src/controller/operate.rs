@@ -55,6 +55,7 @@ async fn note_recorded_restore<S: Service>(service: &S, receipt: &Receipt, run: 
     let read = records::read(run.connection.session());
     if let Some(Ok(records)) = service.runtime().until_cancelled(run.cancel, read).await
         && let Ok(Some(rewind)) = records.rewind.known()
+        && rewind.has_paused()
     {
         service.note_restore(rewind, generation);
     }

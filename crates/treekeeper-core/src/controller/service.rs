@@ -132,6 +132,11 @@ pub trait Service: Clone {
     async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem>;
     /// Finds the commits behind a failure in the mirror, within a few seconds.
     async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange>;
+    /// Returns the znodes that a commit's `ignore` entries name without a wildcard; `None` if it cannot be read.
+    async fn ignored_znodes(&self, _commit: &Revision) -> Option<Vec<ZnodePath>> {
+        None
+    }
+
     /// Returns the znodes in which a commit differs from an earlier one.
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem>;
 

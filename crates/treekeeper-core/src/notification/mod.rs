@@ -76,7 +76,7 @@ pub enum Event {
     /// A commit has not passed a stage within the stage's timeout, and is not waiting for an approval or a
     /// window.
     StageStuck,
-    /// ZooKeeper was restored from an older copy, so automatic syncs and self-healing are paused.
+    /// ZooKeeper was restored from an older copy, or has lost its data.
     Restored,
 }
 

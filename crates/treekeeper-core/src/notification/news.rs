@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::rewind::REWOUND;
+use treekeeper_model::rewind::{Emptied, REWOUND};
 use treekeeper_model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
 use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
@@ -26,6 +26,9 @@ const FAILING_MAX: usize = 200;
 /// How long git may be unreachable before a notification is sent.
 const GIT_STALE_AFTER: SignedDuration = SignedDuration::from_mins(15);
 
+/// How long the loss of all data is news to a recipient that has not been told, as one that was just added.
+const EMPTIED_NEWS_FOR: SignedDuration = SignedDuration::from_hours(24);
+
 /// A new event with its message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct News {
@@ -40,6 +43,9 @@ pub struct News {
     /// The commits in the text of a chat's message, to which the sender adds their subjects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub named: Vec<String>,
+    /// For a restore: whether the daemon has paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
 }
 
 /// The state of a cluster that was last notified.
@@ -113,6 +119,7 @@ impl News {
             commit: commit.map(ToString::to_string),
             commands: text.spans().to_vec(),
             named: Vec::new(),
+            paused: None,
         }
     }
 
@@ -135,9 +142,7 @@ impl NotifiedState {
             (News::new(event, text.into(), commit, report), Part::Alone)
         };
 
-        if let Some(text) = self.of_restore(report) {
-            news.push(alone(Event::Restored, text, report.commit()));
-        }
+        news.extend(self.of_restore(report, now).map(|news| (news, Part::Alone)));
 
         // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
         // notified too.
@@ -209,12 +214,29 @@ impl NotifiedState {
     }
 
     /// Returns the message about a new restore of ZooKeeper, and records it as notified.
-    fn of_restore(&mut self, report: &ClusterStatus) -> Option<String> {
+    fn of_restore(&mut self, report: &ClusterStatus, now: Timestamp) -> Option<News> {
         let rewind = report.reading()?.observation.records.rewind.partial()?.as_ref()?;
         let is_new = self.rewound_at.replace(rewind.noticed_at) != Some(rewind.noticed_at);
         let is_paused = report.known.pauses().iter().any(Pause::is_of_a_rewind);
-        (is_new && is_paused).then(|| {
-            format!("{REWOUND}. Automatic syncs and self-healing are paused until you end the pauses.")
+        let is_recent = rewind.emptied.is_some() && now.duration_since(rewind.noticed_at) < EMPTIED_NEWS_FOR;
+        if !is_new || !(is_paused || is_recent) {
+            return None;
+        }
+
+        let response = if is_paused {
+            "Automatic syncs and self-healing are paused until you end the pauses."
+        } else {
+            "The daemon has not paused, so a sync refills the cluster from git."
+        };
+        let found = rewind
+            .emptied
+            .as_ref()
+            .map_or(format!("{REWOUND}."), Emptied::losses);
+        // The list of znodes has its own limit, and must not cut the response short.
+        Some(News {
+            text: format!("{found} {response}"),
+            paused: Some(is_paused),
+            ..News::new(Event::Restored, Phrase::default(), report.commit(), report)
         })
     }
 

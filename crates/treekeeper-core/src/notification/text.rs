@@ -25,6 +25,9 @@ pub struct Notification<'a> {
     pub commit: Option<&'a str>,
     /// A sentence or two.
     pub text: &'a str,
+    /// Only for `restored`: whether the daemon has paused automatic syncs and self-healing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
 }
 
 impl<'a> Notification<'a> {
@@ -38,6 +41,7 @@ impl<'a> Notification<'a> {
             cluster,
             commit: news.commit.as_deref(),
             text: &news.text,
+            paused: news.paused,
         }
     }
 }
@@ -85,6 +89,7 @@ mod tests {
         let news = News {
             commands: Vec::new(),
             named: Vec::new(),
+            paused: None,
             event: Event::HostFailed,
             text: "Failed: a (<!channel> R&D).".to_owned(),
             commit: None,

@@ -16,9 +16,40 @@ pub struct Rewind {
     pub noticed_at: Timestamp,
     /// The last write of `/hosts` that the daemon knew of, in milliseconds since 1970 by the server's clock.
     pub known_until_ms: i64,
+    /// Set if the cluster had none of its earlier records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub emptied: Option<Emptied>,
+}
+
+/// The response to a cluster that has lost all of its records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Emptied {
+    /// Whether the daemon has paused, which it does only if the cluster had a hold.
+    pub has_paused: bool,
+    /// The missing znodes that the last commit ignores, as a list that is safe to print; `None` if they are unknown.
+    pub missing: Option<String>,
+}
+
+impl Emptied {
+    /// Returns what the cluster has lost, as sentences.
+    pub fn losses(&self) -> String {
+        let ignored = match self.missing.as_deref() {
+            Some("") => String::new(),
+            Some(missing) => {
+                format!(" Git cannot restore these ignored znodes, which are missing: {missing}.")
+            }
+            None => " Git cannot restore the znodes that [ownership] ignores.".to_owned(),
+        };
+        format!("The cluster was found empty: its history, its backups and any hardening are gone.{ignored}")
+    }
 }
 
 impl Rewind {
+    /// Returns whether the response has paused automatic syncs and self-healing.
+    pub fn has_paused(&self) -> bool {
+        self.emptied.as_ref().is_none_or(|emptied| emptied.has_paused)
+    }
+
     /// Returns the data to store.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))

@@ -4,6 +4,7 @@
 //! costs about the same for ten thousand globs as for one.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -272,6 +273,14 @@ impl Ownership {
     /// Returns whether git owns everything.
     pub fn is_empty(&self) -> bool {
         self.index.is_none() && self.json.is_empty()
+    }
+
+    /// Returns the znodes of the `ignore` entries in `[ownership]` that have no wildcard.
+    pub fn ignored_znodes(&self) -> BTreeSet<ZnodePath> {
+        self.rules()
+            .iter()
+            .filter_map(OwnershipRule::ignored_znode)
+            .collect()
     }
 
     /// Returns whether any znode is ignored.

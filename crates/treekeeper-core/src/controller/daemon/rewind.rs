@@ -1,5 +1,7 @@
 //! The daemon's response to a restore of ZooKeeper from an older copy: it pauses, and writes lost holds again.
 //!
+//! A cluster that is empty, and had no hold, is refilled instead; the record of that only causes a notification.
+//!
 //! Any replica responds, since a new leader may not know what was lost. A record in the cluster keeps the others from
 //! repeating the response.
 
@@ -9,9 +11,10 @@ use futures_util::future::join;
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
-use treekeeper_model::rewind::{REWIND_PATH, REWOUND, Rewind};
+use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
+use treekeeper_model::{NAMED_REVIEW_MAX, listed, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
-use treekeeper_sync::exchange::{Client, ReadNode, update_own};
+use treekeeper_sync::exchange::{Client, ReadNode, ZkReply, ZkRequest, update_own};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::Depth;
 
@@ -30,7 +33,7 @@ impl<P: Process> Daemon<P> {
     /// Remembers a state, unless it may be that of a restore; returns whether it was remembered.
     pub(super) fn advance_last_state(&mut self, state: LastState) -> bool {
         self.recognize(&state);
-        if self.is_rewound || state.precedes(&self.last_state) {
+        if self.is_rewound || state.precedes(&self.last_state) || state.is_emptied(&self.last_state) {
             return false;
         }
         self.set_last_state(state);
@@ -65,7 +68,7 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Reads the cluster, and responds if it was restored. Returns whether a restore has come to light.
+    /// Reads the cluster, and responds if it was restored. Returns whether a restore or a loss has come to light.
     ///
     /// # Errors
     /// Fails if a read or a write fails. The next call then continues the response.
@@ -77,7 +80,7 @@ impl<P: Process> Daemon<P> {
         let (mut state, mut records) = self.read_state(connection.session()).await?;
         self.recognize(&state);
         let rewound_at = self.last_state.rewound_at;
-        if state.precedes(&self.last_state) {
+        if state.precedes(&self.last_state) || state.is_emptied(&self.last_state) {
             // A new session can be on a server that lags behind.
             connection.session().await_leader().await?;
             (state, records) = self.read_state(connection.session()).await?;
@@ -86,10 +89,15 @@ impl<P: Process> Daemon<P> {
             return Ok(state.rewound_at > rewound_at);
         }
 
-        self.is_rewound = true;
-        match records.rewind.known() {
-            // Another replica has responded. Until an operator resumes, add the holds that it did not know of.
-            Ok(Some(other)) if state.rewound_at > rewound_at => {
+        // An empty cluster counts as restored only if it had a hold.
+        self.is_rewound |= state.precedes(&self.last_state);
+        let other = records.rewind.known().ok().and_then(Option::as_ref);
+        let is_answered = state.rewound_at > rewound_at;
+        match other {
+            // Another replica has refilled the cluster, which is right unless this one knows of a hold.
+            Some(other) if is_answered && !other.has_paused() && !self.last_state.has_hold() => {}
+            // Another replica has paused. Until an operator resumes, add the holds that it did not know of.
+            Some(other) if is_answered && other.has_paused() => {
                 let is_paused = records.pauses.known()?.syncing_until(self.time()) == Some(UNTIL_RESUMED);
                 if is_paused && other.known_until_ms < self.last_state.hosts_modified_ms {
                     self.rewrite_holds(&state, connection, cancel).await?;
@@ -97,9 +105,11 @@ impl<P: Process> Daemon<P> {
             }
             // The record comes last, so that a response is repeated after a crash.
             _ => {
-                self.pause_for_restore(connection.session()).await?;
-                self.rewrite_holds(&state, connection, cancel).await?;
-                self.record_restore(connection.session()).await?;
+                if self.is_rewound {
+                    self.pause_for_restore(connection.session()).await?;
+                    self.rewrite_holds(&state, connection, cancel).await?;
+                }
+                self.record_restore(&state, connection.session()).await?;
             }
         }
 
@@ -221,14 +231,39 @@ impl<P: Process> Daemon<P> {
         }))
     }
 
+    /// Returns the znodes that the last commit ignores and that do not exist; `None` if they are unknown.
+    async fn missing_ignored(&self, session: &SessionOf<P>) -> Option<String> {
+        let mut missing = Vec::new();
+        for path in self
+            .service
+            .ignored_znodes(self.last_state.commit.as_ref()?)
+            .await?
+        {
+            if let ZkReply::Stat(None, _) = session.ask(&ZkRequest::Stat(path.clone())).await.ok()? {
+                missing.push(path);
+            }
+        }
+        Some(printable(&listed(&missing, NAMED_REVIEW_MAX)).into_owned())
+    }
+
     /// Stores the record of the restore, unless another replica has just done so.
-    async fn record_restore(&self, session: &SessionOf<P>) -> Result<(), Problem> {
+    async fn record_restore(&self, restored: &LastState, session: &SessionOf<P>) -> Result<(), Problem> {
+        let mut emptied = None;
+        if restored.is_emptied(&self.last_state) {
+            let found = emptied.insert(Emptied {
+                has_paused: self.is_rewound,
+                missing: self.missing_ignored(session).await,
+            });
+            self.runtime.warn(&found.losses());
+        }
+
         // The last record may come from a machine whose clock was ahead.
-        let earlier = self.last_state.rewound_at;
+        let earlier = self.last_state.rewound_at.max(restored.rewound_at);
         let after_earlier = earlier.and_then(|at| at.checked_add(SignedDuration::from_secs(1)).ok());
         let record = Rewind {
             noticed_at: self.time().max(after_earlier.unwrap_or(Timestamp::MIN)),
             known_until_ms: self.last_state.hosts_modified_ms,
+            emptied,
         };
 
         let update = async |old: Option<ReadNode>| {

@@ -272,3 +272,45 @@ fn proxy_is_bypassed_only_for_no_proxy_and_loopback_http() {
         assert_eq!(request.line, "CONNECT 127.0.0.1:1 HTTP/1.1");
     }
 }
+
+#[test]
+fn loss_of_all_data_is_notified_with_or_without_a_pause() {
+    for has_hold in [false, true] {
+        let server = Receiver::start(&[Reply::Status(204)]);
+        let ignore = "[ownership]\nignore = ['/app/password', '/kept']\n";
+        let fixture = Fixture::builder()
+            .files(&[("app.zk", "/app\n"), ("treekeeper.toml", ignore)])
+            .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
+            .build();
+        fixture.run("sync").expect(0);
+        fixture.session().create("/app/password", b"example");
+        fixture.session().create("/kept", b"");
+        if has_hold {
+            fixture.run("pause --heal /app --until 1h").expect(0);
+        }
+        let (mut daemon, _) = fixture.serve(&[]);
+        wait_for_event(&server, "synced");
+        daemon.messages_until_ended("-TERM");
+
+        for root in ["/app", "/hosts", "/treekeeper"] {
+            fixture.session().delete_tree(root);
+        }
+        let _daemon = fixture.serve(&[]);
+        wait_for_event(&server, "restored");
+
+        let mut events = server.received().into_iter().map(|request| request.json());
+        let restored = events.find(|event| event["event"] == "restored").unwrap();
+        let text = restored["text"].as_str().unwrap();
+        assert_eq!(restored["paused"], has_hold, "{restored}");
+        assert!(
+            text.contains("its history, its backups and any hardening are gone"),
+            "{text}"
+        );
+        assert!(text.contains("which are missing: /app/password. "), "{text}");
+        if has_hold {
+            assert!(!fixture.session().exists("/app"));
+        } else {
+            wait("the refill", || fixture.session().exists("/app"));
+        }
+    }
+}

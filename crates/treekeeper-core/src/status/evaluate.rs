@@ -60,7 +60,13 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
 /// Returns the absence of a daemon, unless one has made these observations.
 fn missing_daemon(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condition> {
     let presence = reading.observation.records.daemon;
-    if !known.is_complete || known.is_standby || presence == DaemonPresence::Running {
+    // A daemon counts as running, unless it may not take part in the election and knows of no leader.
+    let is_of_daemon = if known.is_standby {
+        known.leader.is_some()
+    } else {
+        !known.is_complete
+    };
+    if is_of_daemon || presence == DaemonPresence::Running {
         return None;
     }
     Some(Condition::NoDaemon(NoDaemon {

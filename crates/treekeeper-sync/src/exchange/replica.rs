@@ -6,7 +6,7 @@ use treekeeper_model::lock_queue::CandidateOwner;
 use treekeeper_model::{DataVersion, printable};
 
 use super::own_node::{create_below_own, create_own};
-use super::{Client, Mode};
+use super::{Client, Found, Mode, ReadNode};
 use crate::reconciler::election::{self, LEADER_PATH};
 use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
 use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
@@ -18,6 +18,10 @@ pub struct Replica {
     pub heals: Option<Heals>,
     /// The session that last took part in the election.
     candidate: Option<i64>,
+    /// The ACL version of the election's znode at which that session could last write it.
+    writable_at: i32,
+    /// Whether that session has a candidate, but may no longer write.
+    is_demoted: bool,
 }
 
 /// The result of an election.
@@ -45,6 +49,8 @@ impl Replica {
         if self.candidate.replace(client.id()) != Some(client.id()) {
             // The session is new, so another daemon may have led meanwhile. Drop the cached heal history.
             self.heals = None;
+            self.writable_at = 0;
+            self.is_demoted = false;
         }
 
         let mut names = client.children(LEADER_PATH).await?;
@@ -62,6 +68,7 @@ impl Replica {
 
         let path = election::first(&names).map(|first| format!("{LEADER_PATH}/{first}"));
         let leader = match &path {
+            Some(path) if role == Role::Leader => self.read_own_candidate(client, path).await?,
             Some(path) => client.get(path).await?,
             None => None,
         };
@@ -99,6 +106,33 @@ impl Replica {
             leader: leader.map(|leader| printable(&leader.by).into_owned()),
             since_ms,
         })
+    }
+
+    /// Reads the leader's own candidate. Fails if a new ACL denies it the writes, which no read would show.
+    async fn read_own_candidate<C: Client>(
+        &mut self,
+        client: &C,
+        path: &str,
+    ) -> Result<Option<ReadNode>, C::Error> {
+        let [election, candidate] = client.get_all_permitted([LEADER_PATH, path]).await?;
+        if let Found::Data(_, stat) = election
+            && stat.acl_version != self.writable_at
+        {
+            // The server checks the ACL before the data version, so this write changes nothing.
+            let written = client.set(LEADER_PATH, b"", DataVersion(i32::MAX)).await;
+            self.is_demoted = written.as_ref().is_err_and(C::is_denied);
+            written?;
+            self.writable_at = stat.acl_version;
+        }
+        Ok(match candidate {
+            Found::Data(data, stat) => Some(ReadNode { data, stat }),
+            _ => None,
+        })
+    }
+
+    /// Returns whether a session leads, although it may no longer write.
+    pub fn is_demoted(&self, session: i64) -> bool {
+        self.is_candidate(session) && self.is_demoted
     }
 
     /// Returns whether a session has taken part in the election.

@@ -42,6 +42,13 @@ impl<P: Process> Daemon<P> {
         let elected = match elected {
             // A replica with read-only access never leads.
             Err(error) if SessionOf::<P>::is_denied(&error) => {
+                if self.replica.is_demoted(session.id()) {
+                    self.runtime.warn(
+                        "this daemon may no longer write to ZooKeeper, so it gives up the leadership; reload it \
+                         with the credentials of a syncer",
+                    );
+                }
+                self.known.leader = None;
                 self.elected(Role::Standby).await;
                 self.hold(observation);
                 return Ok(());

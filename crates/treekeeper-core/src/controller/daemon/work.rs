@@ -3,6 +3,7 @@
 use std::future::pending;
 use std::sync::Arc;
 
+use treekeeper_sync::exchange::Client as _;
 use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{Mode, Timestamp};
@@ -180,7 +181,8 @@ impl<P: Process> Daemon<P> {
                 .until_cancelled(cancel, self.is_locked_out(connection.session()))
                 .await
                 == Some(true);
-        if connection.is_usable() && !is_locked_out {
+        let is_demoted = self.replica.is_demoted(connection.session().id());
+        if connection.is_usable() && !is_locked_out && !is_demoted {
             self.connection = Some(connection)
         } else {
             connection.close().await;

@@ -110,3 +110,30 @@ fn daemon_leaves_the_election_only_while_it_is_locked_out() {
     fixture.wait_for_commit(&fixture.commit_value("second"));
     assert_eq!(candidates().len(), 1);
 }
+
+#[test]
+fn leader_that_may_only_read_leaves_the_election() {
+    let mut fixture = Fixture::for_daemon();
+    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.wait_for_commit(&fixture.commit_value("first"));
+    let owner = OtherClient::with(other_client::with_digest(fixture.connect(), "owner:secret"));
+    let set_acl = |acl: &[Acl]| {
+        other_client::wait(owner.client().set_acl("/treekeeper/leader", acl, -1)).unwrap();
+    };
+
+    set_acl(&[
+        Acl::new(Permissions::ALL, "auth", ""),
+        Acl::new(Permissions::READ, "world", "anyone"),
+    ]);
+
+    wait("the daemon to leave", || {
+        owner.children("/treekeeper/leader").is_empty()
+    });
+    assert_ne!(status(&fixture)["daemon"], "running");
+    wait("the daemon's own status", || {
+        let remote = fixture.run(&format!("status --server http://{}", fixture.address()));
+        remote.stdout.contains("no daemon is running")
+    });
+    set_acl(&Acl::open());
+    fixture.wait_for_commit(&fixture.commit_value("second"));
+}

@@ -249,7 +249,7 @@ struct ActionFormPage {
     commit: Commit,
     /// Whether another commit has replaced the one that the link named.
     is_replaced: bool,
-    /// The plan of a sync or a rollback.
+    /// The plan of a sync or a rollback, or of the sync that follows an unpin.
     outline: Option<Outline>,
     /// The required role, if the caller lacks it.
     needs: &'static str,
@@ -269,9 +269,11 @@ impl ActionFormPage {
 
     /// Returns whether the action would be refused with any overrides.
     fn is_refused(&self) -> bool {
-        self.outline
+        let has_no_review = self
+            .outline
             .as_ref()
-            .is_some_and(|outline| outline.review.is_none())
+            .is_some_and(|outline| outline.review.is_none());
+        has_no_review && self.act.kind != ActionKind::Unpin
     }
 
     /// Returns whether the commit of a rollback is still to be chosen.
@@ -281,7 +283,7 @@ impl ActionFormPage {
     }
 }
 
-/// Returns the form of an action; that of a sync or a rollback includes its plan.
+/// Returns the form of an action; that of a sync, a rollback or an unpin includes its plan.
 pub(crate) async fn show_form(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
@@ -300,14 +302,17 @@ pub(crate) async fn show_form(
             },
         })),
         // The plan of a named commit would skip the gates of its stage.
-        "sync" => Some(ClusterQuery::plan(None)),
+        "sync" | "unpin" => Some(ClusterQuery::plan(None)),
         _ => None,
     };
     // Planning a sync overwrites `params.commit`. Keep the link's commit, to tell if it was superseded.
     let linked = params.commit.clone();
     let outline = match query {
         Some(query) => match planned(&context, act, query, &mut params).await {
+            Ok(outline) if act.kind == ActionKind::Unpin => Some(outline.after_unpin()),
             Ok(outline) => Some(outline),
+            // An unpin needs no plan, and the form links to the page that shows the error.
+            Err(_) if act.kind == ActionKind::Unpin => None,
             Err(problem) => return answer::problem(&problem),
         },
         None => None,
@@ -333,7 +338,9 @@ pub(crate) async fn show_form(
     let report = context.handle.snapshot().report;
     // Choose the commit that the action would deploy or revert to.
     let id = match act.name {
-        "sync" | "heal" | "retry" | "resume" if !params.commit.is_empty() => Some(params.commit.as_str()),
+        "sync" | "heal" | "retry" | "resume" | "unpin" if !params.commit.is_empty() => {
+            Some(params.commit.as_str())
+        }
         "sync" | "unpin" => report.target().map(Revision::as_str),
         "resume" | "unpause" if report.known.is_behind() && params.what != "heal" => {
             report.target().map(Revision::as_str)

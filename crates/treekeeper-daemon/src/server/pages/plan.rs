@@ -15,6 +15,7 @@ use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
+use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, Revision, counted};
 use treekeeper_sync::action::Step;
 
@@ -127,6 +128,14 @@ impl Outline {
                 .collect(),
             changes: Changes::of(plan, part).written(places),
         }
+    }
+
+    /// Returns the outline of the sync that follows the removal of the pin, which needs no review of its own.
+    pub(super) fn after_unpin(mut self) -> Outline {
+        self.reasons.retain(|reason| reason.code != Code::PINNED.as_str());
+        self.remedies.clear();
+        self.review = None;
+        self
     }
 }
 

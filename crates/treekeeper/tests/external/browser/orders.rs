@@ -62,6 +62,12 @@ fn admin_can_run_actions_from_the_dashboard() {
     wait("the rollback", || site.session.text("/hosts").contains(&first));
 
     browser.open(&site.url("/orders/unpin"));
+    let form = browser.text();
+    assert!(
+        form.contains("workers = 2 -> 7") && form.contains("was rolled back"),
+        "{form}"
+    );
+    assert!(!form.contains("Currently blocked"), "{form}");
     send(&browser, "Unpinned: ");
     site.session.set("/shop/database", br#"{"pool":99}"#);
     wait("the drift", || {

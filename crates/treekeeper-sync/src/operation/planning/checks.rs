@@ -86,7 +86,6 @@ pub(super) fn check_sync(
     deployment.warn_of_content(&plan, run);
     deployment.warn_of_final_newlines(&plan, live, &mut run.receipt);
     deployment.warn_of_owned_edits(&plan, live, run);
-    deployment.warn_of_absent_ignored(&plan, &mut run.receipt);
     deployment.log_files(run);
     let skipped = deployment
         .linked_directory()

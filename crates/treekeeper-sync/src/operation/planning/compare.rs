@@ -34,8 +34,9 @@ pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evalua
         commit.read_earlier(run, reading, earlier).await?;
     }
 
-    // Only the deployed commit itself shows which `[[allow]]` entries are used.
-    if !commit.deployment(reading).declared_allowances().is_empty()
+    // Only the deployed commit itself shows which `[[allow]]` entries are used, and what it ignored in a renamed root.
+    let deployment = commit.deployment(reading);
+    if (!deployment.declared_allowances().is_empty() || !deployment.renamed_roots().is_empty())
         && let Some(deployed) = commit.deployment(reading).first_unread(reading.cluster.current())
     {
         commit.read_earlier(run, reading, deployed).await?;

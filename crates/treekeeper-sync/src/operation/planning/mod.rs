@@ -11,6 +11,7 @@ mod conflicts;
 mod directories;
 mod drift;
 mod edit;
+mod ignored;
 mod mounts;
 mod newlines;
 mod owned;
@@ -183,6 +184,8 @@ async fn make_draft(
 
     let mut draft = match deployment {
         Some(deployment) => {
+            deployment.warn_of_absent_ignored(&plan, run).await?;
+            deployment.warn_of_ignored_in_old_roots(live, &mut run.receipt);
             deployment.report_allowances(&mut plan, &solr, &mut run.receipt);
             checks::check_sync(run, deployment, plan, live, progress)?
         }

@@ -1,54 +1,14 @@
-//! Warnings about what ownership keeps a sync from writing: edits of `create_only` and ignored files, and ignored
-//! znodes below new ones.
-
-use std::collections::BTreeSet;
+//! Warnings about what ownership keeps a sync from writing: edits of `create_only` and ignored files.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{
-    LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, ZnodePath, listed, printable,
-};
+use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
 
+use crate::operation::Mode;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::Run;
-use crate::operation::{Mode, Receipt};
-use crate::plan::{Change, Plan, owned};
+use crate::plan::{Plan, owned};
 
 impl Deployment<'_> {
-    /// Names the literal `ignore` entries below the roots that a plan creates. They cannot exist, and a rebuilt cluster
-    /// lacks them.
-    pub fn warn_of_absent_ignored(&self, plan: &Plan, receipt: &mut Receipt) {
-        let rules = self.desired.ownership.rules().iter();
-        let literals: BTreeSet<ZnodePath> = rules.filter_map(OwnershipRule::ignored_znode).collect();
-        if literals.is_empty() {
-            return;
-        }
-
-        let creates = plan
-            .changes
-            .iter()
-            .filter(|it| matches!(it, Change::Create { .. }));
-        let created: BTreeSet<&ZnodePath> = creates.map(Change::path).collect();
-        let is_below_created = |path: &&ZnodePath| {
-            let mut ancestors = std::iter::successors(path.parent(), ZnodePath::parent);
-            ancestors.any(|ancestor| created.contains(&ancestor))
-        };
-        let absent: Vec<_> = literals
-            .iter()
-            .filter(is_below_created)
-            .map(|path| printable(path.as_str()))
-            .collect();
-        let (verb, them) = match absent.len() {
-            0 => return,
-            1 => ("does not exist and is", "it"),
-            _ => ("do not exist and are", "them"),
-        };
-        receipt.warn_once(format!(
-            "{} {verb} not created, because of `ignore` in [ownership]; if an application needs {them}, \
-             create {them} yourself",
-            listed(&absent, NAMED_REVIEW_MAX)
-        ));
-    }
-
     /// Returns whether a new commit has files whose edits only the deployed commit can show.
     pub fn has_owned_files(&self) -> bool {
         let is_new = self.cluster.deployed().as_ref() != Some(&self.target.revision);

@@ -274,3 +274,47 @@ fn hosts_linking_to_the_same_version_share_one_read() {
     let reads = status.stderr.matches("zookeeper: reading ").count();
     assert!((1..30).contains(&reads), "{}", status.stderr);
 }
+
+#[test]
+fn plan_with_a_new_root_names_the_missing_ignored_znodes() {
+    let fixture = Fixture::new();
+    fixture.session().create("/present.json", b"{}");
+    let settings = "[ownership]\nignore = ['/security.json', '/present.json', '/app/key', '/logs/*']\n";
+    let commit = |tree| fixture.push_files(&[("treekeeper.toml", settings), ("a.zk", tree)]);
+
+    commit("/app\n");
+    let first = fixture.run("sync").expect(0).stderr;
+    assert!(
+        first.contains("warning: /app/key, /security.json do not exist"),
+        "{first}"
+    );
+
+    commit("/app\n  n = 1\n");
+    assert!(!fixture.run("sync").expect(0).stderr.contains("exist"));
+
+    commit("/app\n  n = 1\n/shop\n");
+    let later = fixture.run("plan").expect(0).stderr;
+    assert!(
+        later.contains("warning: /security.json does not exist"),
+        "{later}"
+    );
+}
+
+#[test]
+fn rename_names_the_ignored_znodes_that_stay_under_the_old_root() {
+    let ignoring = |root: &str| format!("[ownership]\nignore = ['{root}/*/password']\n");
+    for ignored_root in ["/crm", "/sales"] {
+        let fixture = Fixture::synced(&[("treekeeper.toml", &ignoring("/crm")), ("a.zk", "/crm\n  /db\n")]);
+        fixture.session().create("/crm/db/password", b"example");
+        fixture.push_files(&[
+            ("treekeeper.toml", &ignoring(ignored_root)),
+            ("a.zk", "/sales\n  /db\n"),
+        ]);
+
+        let warning = "/crm/db/password is not in git, and stays under the old root";
+        for (command, is_named) in [("plan", true), ("sync", true), ("plan", false)] {
+            let said = fixture.run(command).expect(0).stderr;
+            assert_eq!(said.contains(warning), is_named, "{command}: {said}");
+        }
+    }
+}

@@ -34,6 +34,9 @@ pub(super) enum Fetch {
     IfOutdated,
 }
 
+/// How often a status compares the tree while syncs replace the deployed commit.
+const COMPARISONS_MAX: usize = 2;
+
 impl ClusterService {
     /// Returns the status. After `timeout`, it stops comparing the tree and asking git.
     pub(super) async fn observe(
@@ -247,9 +250,24 @@ impl ClusterService {
         known.unfollowed = note.await.ok().flatten();
     }
 
-    /// Returns the drift from the deployed commit, and the warnings of the comparison. If a sync has made the comparison
-    /// start again, the reading is renewed too.
+    /// Returns the drift from the deployed commit, and the warnings of the comparison. After a concurrent sync, the
+    /// reading is renewed too.
     async fn measure(&self, reading: &mut ReadingWithDrift, run: &mut Run<'_>) -> (Drift, Vec<String>) {
+        // A comparison without differences does not start again by itself, although a sync has replaced its commit.
+        for _ in 0..COMPARISONS_MAX {
+            if let Some(measured) = self.measure_once(reading, run).await {
+                return measured;
+            }
+        }
+        (Drift::Unknown(UnknownDrift::overtaken()), Vec::new())
+    }
+
+    /// Compares the tree once; `None` if the renewed reading has another commit than the comparison.
+    async fn measure_once(
+        &self,
+        reading: &mut ReadingWithDrift,
+        run: &mut Run<'_>,
+    ) -> Option<(Drift, Vec<String>)> {
         let cluster = reading.cluster();
         let failed = |problem: Problem| UnknownDrift::Failed(problem.message().to_owned());
         let prepared = Compared::of(cluster).and_then(|deployed| {
@@ -265,7 +283,7 @@ impl ClusterService {
             })
         });
         let receipt = match prepared {
-            Err(reason) => return (Drift::Unknown(reason), Vec::new()),
+            Err(reason) => return Some((Drift::Unknown(reason), Vec::new())),
             Ok(job) => self.operate(job, run).await,
         };
 
@@ -276,13 +294,10 @@ impl ClusterService {
         {
             *reading = later;
         }
-        let drift = match Compared::of(reading.cluster()) {
-            Ok(deployed) => Drift::measured_from(&deployed, &receipt),
-            Err(reason) => Some(Drift::Unknown(reason)),
-        };
-        match drift {
-            Some(drift) => (drift, receipt.warnings),
-            None => (Drift::Unknown(UnknownDrift::overtaken()), Vec::new()),
+        match Compared::of(reading.cluster()) {
+            Ok(_) if receipt.is_overtaken => Some((Drift::Unknown(UnknownDrift::overtaken()), Vec::new())),
+            Ok(deployed) => Some((Drift::measured_from(&deployed, &receipt)?, receipt.warnings)),
+            Err(reason) => Some((Drift::Unknown(reason), receipt.warnings)),
         }
     }
 

@@ -8,7 +8,13 @@ const SETTINGS: &str = "[ownership]\nignore = ['/app/run']\n";
 
 /// Runs a command in a clone. Up to `syncs` times, another machine deploys a new commit while git lists the files.
 fn overtaken(command: &[&str], syncs: usize) -> Output {
+    overtaken_by(r"/app\n  n = %s\n", command, syncs)
+}
+
+/// The same for commits with this tree file, in which `%s` is their number.
+fn overtaken_by(tree: &str, command: &[&str], syncs: usize) -> Output {
     let fixture = Fixture::synced(&[("treekeeper.toml", SETTINGS), ("app.zk", "/app\n  n = 0\n")]);
+    let generation = fixture.state()["generation"].clone();
     let repository = fixture.repository.path();
     let clone = fixture.repository.place("clone");
     fixture
@@ -21,7 +27,7 @@ fn overtaken(command: &[&str], syncs: usize) -> Output {
             echo >> {count:?}; n=$(wc -l < {count:?})
             [ $n -gt {syncs} ] || (
                 PATH=${{PATH#*:}}; unset GIT_DIR; cd {repository:?}
-                printf '/app\n  n = %s\n' $n > app.zk
+                printf '{tree}' $n > app.zk
                 git -c user.name=t -c user.email=t@example.com commit -am next
                 {:?} sync -z {} --url {repository:?} --tree-directory {count:?}.mirror
             ) </dev/null >/dev/null 2>&1
@@ -32,7 +38,7 @@ fn overtaken(command: &[&str], syncs: usize) -> Output {
     let reader = Treekeeper::new(fixture.connect(), &repository).with_environment("PATH", &path);
     let output = reader.run_in(&clone, command);
 
-    assert_ne!(fixture.session().json("/app")["n"], 0);
+    assert_ne!(fixture.state()["generation"], generation);
     let captured = std::fs::read_to_string(clone.join("app.zk")).unwrap();
     assert_eq!(captured, "/app\n  n = 0\n");
     output
@@ -44,6 +50,12 @@ fn overtaken_comparison_starts_again_with_the_new_commit() {
         overtaken(&[command, "--exit-code"], 1).expect(0);
     }
     overtaken(&["capture"], 1).expect(0);
+}
+
+#[test]
+fn status_follows_a_concurrent_sync_that_changes_no_znode() {
+    let status = overtaken_by(r"# %s\n/app\n  n = 0\n", &["status", "--exit-code"], 1).expect(0);
+    assert!(status.stdout.contains("state     ok"), "{}", status.stdout);
 }
 
 #[test]

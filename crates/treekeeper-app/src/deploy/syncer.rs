@@ -58,9 +58,13 @@ impl Syncer {
 
     /// Records the receipt's generation, and adds a warning if the cluster was rewound since an earlier command.
     pub fn remember(&self, receipt: &mut Receipt) {
-        let origin = match receipt.outcome {
-            Outcome::Applied => GenerationOrigin::Written,
-            _ => GenerationOrigin::Read,
+        // A daemon on this machine may already have recorded the operation's own write.
+        let origin = if receipt.generation >= Some(receipt.known_generation) {
+            GenerationOrigin::Current
+        } else if matches!(receipt.outcome, Outcome::Applied) {
+            GenerationOrigin::Written
+        } else {
+            GenerationOrigin::Read
         };
         if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
             receipt

@@ -34,6 +34,8 @@ pub struct GenerationRecord {
 /// How a command has learned the generation of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GenerationOrigin {
+    /// The generation was not older than the record when the command began.
+    Current,
     /// The command has only read the state.
     Read,
     /// The command has applied a plan.
@@ -67,7 +69,7 @@ impl GenerationRecord {
         let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
-        let went_back = 0 < generation && generation < before;
+        let went_back = 0 < generation && generation < before && origin != GenerationOrigin::Current;
         if generation > before || (generation < before && origin == GenerationOrigin::Written) {
             seen.insert(self.cluster.clone(), generation);
             write(&self.file, &seen);

@@ -119,7 +119,7 @@ impl Service for ClusterService {
 
     async fn drive(&self, task: Task<'_>, run: &mut Run<'_>) -> Receipt {
         match self.job(task) {
-            Ok(job) => Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await,
+            Ok(job) => self.run_job(job, run).await,
             Err(problem) => engine::failed(problem.into()),
         }
     }

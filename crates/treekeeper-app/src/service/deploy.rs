@@ -32,9 +32,19 @@ impl ClusterService {
 
     /// Runs a job, and then the pending steps after the write.
     pub(super) async fn operate(&self, job: Job, run: &mut Run<'_>) -> Receipt {
-        let mut receipt = Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await;
+        let mut receipt = self.run_job(job, run).await;
         operate::finish(self, &mut receipt, Backlog::Run, run).await;
         receipt
+    }
+
+    /// Runs a job alone. A generation that another process records meanwhile is no sign of a restore.
+    pub(super) async fn run_job(&self, job: Job, run: &mut Run<'_>) -> Receipt {
+        let known_generation = self.last_generation();
+        let receipt = Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await;
+        Receipt {
+            known_generation,
+            ..receipt
+        }
     }
 
     /// Runs an import, an edit or a comparison on a session of its own.

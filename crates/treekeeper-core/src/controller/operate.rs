@@ -79,9 +79,9 @@ async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'
     cluster.state.state().is_none_or(|state| state.generation >= last)
 }
 
-/// Returns the generation that an operation has read, if this machine has seen a later one.
+/// Returns the generation that an operation has read, if this machine had seen a later one before.
 fn older_generation(service: &impl Service, receipt: &Receipt) -> Option<u64> {
-    let last = service.last_generation();
+    let last = service.last_generation().min(receipt.known_generation);
     receipt
         .generation
         .filter(|generation| (1..last).contains(generation))

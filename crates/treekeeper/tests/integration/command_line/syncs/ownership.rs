@@ -162,6 +162,26 @@ fn rewound_cluster_state_produces_a_warning_until_the_next_sync() {
     assert_eq!(warnings(&["sync"]), 0);
 }
 
+#[test]
+fn sync_that_another_process_has_seen_first_suspects_no_restore() {
+    let fixture = Fixture::builder()
+        .files(&[("a.zk", "/a\n  n = 1\n")])
+        .proxy()
+        .synced()
+        .build();
+    fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
+    let mirror = fixture.repository.place("mirror");
+    let mirror = mirror.to_str().unwrap();
+    // As a daemon on the same mirror would, after it has seen the sync's own write.
+    let record = serde_json::json!({ fixture.proxy().connect(fixture.connect()): 2 }).to_string();
+
+    let synced = fixture.sync_with(&["--tree-directory", mirror], 1, || {
+        std::fs::write(format!("{mirror}.seen"), record).unwrap();
+    });
+
+    assert!(!synced.expect(0).stderr.contains("rewound"));
+}
+
 /// A connection string may end in a chroot: that cluster's own znodes are ordinary ones to whoever manages the znode
 /// above.
 #[test]

@@ -36,7 +36,7 @@ pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
 pub(crate) use undone::differing;
-pub use undone::{ChangeOrigin, Recurrence, UndoneChange, changed_znodes};
+pub use undone::{ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
 
 /// How the commit to deploy relates to the deployed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,7 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{DesiredTree, NAMED_BRIEF_MAX, Revision, SharedBytes, ZnodePath, counted, printable};
-use treekeeper_sync::gate::{ChangeOrigin, UndoneChange, changed_znodes};
+use treekeeper_sync::gate::{ChangeOrigin, UndoneChange, changed_znodes, entries_of};
+
+use super::reverts::{self, Edit};
 
 /// The most commits whose znodes are stored, and the most znodes for each. Both keep the ledger small.
 const CHANGES_MAX: usize = 20;
@@ -49,6 +51,16 @@ pub struct CommitChange {
     pub count: usize,
 }
 
+/// A commit that has changed the cluster's tree or rules.
+struct Contribution<'a> {
+    commit: &'a Revision,
+    /// The trees of its first parent and of itself.
+    trees: [Arc<DesiredTree>; 2],
+    /// The znodes that it has changed, and that differ in the failed commit.
+    znodes: BTreeSet<ZnodePath>,
+    changes_rules: bool,
+}
+
 /// The values of each znode that are known to come from the last good commit and the commits that were read.
 struct TracedValues(BTreeMap<ZnodePath, Vec<Option<SharedBytes>>>);
 
@@ -80,8 +92,7 @@ impl FailedChange {
         let has_other_rules = !have_same_rules(&good_tree, &failed_tree);
 
         let mut change = FailedChange::unknown(since, failed);
-        let mut changes = Vec::new();
-        let mut unexplained = difference.clone();
+        let mut contributions = Vec::new();
         let mut traced = TracedValues::from_good_commit(&good_tree, &difference);
         for (commit, parents) in candidates {
             let parents: Option<Vec<_>> = parents.iter().map(&mut read).collect();
@@ -102,10 +113,25 @@ impl FailedChange {
             // A later commit may have undone this one.
             let lasting = &own & &difference;
             traced.follow(&lasting, &parents, &tree);
-            if (!lasting.is_empty() || (changes_rules && has_other_rules)) && changes.len() < CHANGES_MAX {
-                unexplained.retain(|path| !lasting.contains(path));
-                changes.push(CommitChange::new(Some(commit), &lasting));
-            }
+            contributions.push(Contribution {
+                commit,
+                trees: [Arc::clone(parents.first().unwrap_or(&tree)), tree],
+                znodes: lasting,
+                changes_rules: changes_rules && has_other_rules,
+            });
+        }
+
+        for path in &difference {
+            excuse_reverts(&mut contributions, path);
+        }
+        let mut changes = Vec::new();
+        let mut unexplained = difference.clone();
+        let blamed = contributions
+            .iter()
+            .filter(|it| !it.znodes.is_empty() || it.changes_rules);
+        for Contribution { commit, znodes, .. } in blamed.take(CHANGES_MAX) {
+            unexplained.retain(|path| !znodes.contains(path));
+            changes.push(CommitChange::new(Some(commit), znodes));
         }
 
         // A commit that was read may have changed a znode without making its failed value.
@@ -263,6 +289,25 @@ impl TracedValues {
     }
 }
 
+/// Removes a znode from the commits whose edits of it undo each other, if another commit explains its difference.
+fn excuse_reverts(contributions: &mut [Contribution<'_>], path: &ZnodePath) {
+    let mut editors = Vec::from_iter(contributions.iter_mut().filter(|it| it.znodes.contains(path)));
+    if editors.len() < 3 {
+        return;
+    }
+
+    let edit = |[before, after]: &[Arc<DesiredTree>; 2]| {
+        Edit::between(entries_of(path, before), entries_of(path, after))
+    };
+    let cancelled = reverts::cancelling(&Vec::from_iter(editors.iter().map(|it| edit(&it.trees))));
+    // Edits that only move lines seem to cancel, although the znode differs.
+    if cancelled.len() < editors.len() {
+        for position in cancelled {
+            editors[position].znodes.remove(path);
+        }
+    }
+}
+
 fn value_of(commit: &DesiredTree, path: &ZnodePath) -> Option<SharedBytes> {
     Some(commit.tree.content(commit.tree.find(path)?).data.clone())
 }
@@ -328,6 +373,29 @@ mod tests {
             ("/a\n/b\n", &[2, 3]),
         ];
         insta::assert_snapshot!(lines(&history), @"333333333333: /b");
+    }
+
+    #[test]
+    fn reverted_commits_are_not_blamed_for_a_znode_that_another_has_changed() {
+        let blamed = |values: &[(u8, u8)]| {
+            let files = values.iter().map(|(n, m)| format!("/a\n  n = {n}\n  m = {m}\n"));
+            let files = Vec::from_iter(files);
+            let parents = Vec::from_iter((0..files.len()).map(|number| [number.saturating_sub(1)]));
+            let history = files
+                .iter()
+                .zip(&parents)
+                .map(|(file, parent)| (&file[..], &parent[..]));
+            String::from_iter(lines(&Vec::from_iter(history)).lines().map(|line| &line[..1]))
+        };
+
+        assert_eq!(blamed(&[(0, 0), (1, 0), (0, 0), (0, 1)]), "3");
+        assert_eq!(blamed(&[(0, 0), (1, 0), (0, 0), (2, 0)]), "3");
+        assert_eq!(blamed(&[(0, 0), (1, 0), (0, 0), (1, 0)]), "3");
+        assert_eq!(blamed(&[(0, 0), (1, 0), (1, 1), (0, 1)]), "2");
+        assert_eq!(blamed(&[(0, 0), (1, 0), (2, 0), (2, 1), (0, 1)]), "3");
+        // A partial revert, and edits that build on each other.
+        assert_eq!(blamed(&[(0, 0), (1, 1), (0, 1), (2, 1)]), "123");
+        assert_eq!(blamed(&[(0, 0), (1, 0), (2, 0), (3, 0)]), "123");
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod recheck;
 mod records;
 mod rejection;
 mod retry_scope;
+mod reverts;
 mod stops;
 mod trees;
 mod turns;

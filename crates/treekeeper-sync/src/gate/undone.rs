@@ -131,7 +131,9 @@ pub fn changed_znodes(before: &DesiredTree, after: &DesiredTree) -> BTreeSet<Zno
 
 /// Returns whether the last of three commits changes a znode, but none of the lines or properties that the second has.
 fn keeps_edit(path: &ZnodePath, commits: [&DesiredTree; 3]) -> bool {
-    let [Some(since), Some(failed), Some(next)] = commits.map(|commit| entries(path, commit)) else {
+    let [Some(since), Some(failed), Some(next)] =
+        commits.map(|commit| entries_of(path, commit).map(BTreeSet::from_iter))
+    else {
         return false;
     };
     let mut edited = since.symmetric_difference(&failed).peekable();
@@ -139,7 +141,7 @@ fn keeps_edit(path: &ZnodePath, commits: [&DesiredTree; 3]) -> bool {
 }
 
 /// Returns the lines of a mounted znode, or else its properties.
-fn entries(path: &ZnodePath, commit: &DesiredTree) -> Option<BTreeSet<Vec<u8>>> {
+pub fn entries_of(path: &ZnodePath, commit: &DesiredTree) -> Option<Vec<Vec<u8>>> {
     let data = &commit.tree.content(commit.tree.find(path)?).data;
     if commit.is_mounted(path) {
         return Some(data.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect());

@@ -121,28 +121,21 @@ fn excerpt(error: &str, room: usize) -> String {
     }
     let head_max = room / 3;
 
-    // A Java exception ends in its root cause. Other errors explain or advise after their first sentence.
-    let text = match error.rsplit_once("Caused by: ") {
-        Some((chain, cause)) if chain.len() > head_max => {
-            format!(
-                "{} ... {}",
-                String::from_iter(chain.chars().take(head_max)),
-                first_sentence(cause)
-            )
-        }
-        _ => first_sentence(error),
-    };
-    abridged(&text, head_max, room - head_max)
-}
+    // A list of valid choices can be far longer than the error that it ends.
+    if let Some((message, choices)) = error.rsplit_once(": [")
+        && choices.len() > room
+        && choices.split(", ").all(|choice| !choice.contains(' '))
+    {
+        return abridged(message, room, 0).trim_end().to_owned();
+    }
 
-/// Returns the first sentence of a text, with a mark if more follows.
-fn first_sentence(text: &str) -> String {
-    let is_end = |(at, _): &(usize, &str)| {
-        !text[..*at].ends_with('.') && text[at + 2..].starts_with(|next: char| next.is_ascii_uppercase())
-    };
-    match text.match_indices(". ").find(is_end) {
-        Some((at, _)) => format!("{} ...", &text[..at]),
-        None => text.to_owned(),
+    // A Java exception ends in its root cause.
+    match error.rsplit_once("Caused by: ") {
+        Some((chain, cause)) if chain.len() > head_max => {
+            let head = String::from_iter(chain.chars().take(head_max));
+            format!("{head} ... {}", excerpt(cause, room - head_max))
+        }
+        _ => abridged(error, head_max, room - head_max),
     }
 }
 
@@ -157,7 +150,13 @@ mod tests {
             "Solr refused to reload shop: A SPI class of type org.apache.lucene.analysis.TokenFilterFactory \
              with name 'nosuch' does not exist. You need to add the corresponding JAR file. The current \
              classpath supports the following names: [{names}]"
-        ), 130), @"Solr refused to reload shop: A SPI class of type org.apache.lucene.analysis.TokenFilterFactory with name 'nosuch' does not exist ...");
+        ), 130), @"Solr refused to reload shop: A SPI class of type org.apache.lucene.analysis.TokenFilterFactory with name 'nosuch' does not exist. ...");
+
+        insta::assert_snapshot!(excerpt(
+            "reload.sh exited with 70: Poco::Exception. Code: 1000, e.code() = 0, Exception: Failed to preprocess \
+             config '/etc/clickhouse-server/config.xml': SAXParseException: Tag mismatch, line 3 column 2",
+            130
+        ), @"reload.sh exited with 70: Poco::Exception. ... '/etc/clickhouse-server/config.xml': SAXParseException: Tag mismatch, line 3 column 2");
 
         let chain = "Plugin init failure for [schema.xml] fieldType: ".repeat(5);
         insta::assert_snapshot!(excerpt(&format!(

@@ -13,22 +13,32 @@ pub struct RetryScope {
     pub redeployed: Vec<String>,
     /// The other clusters whose rejection of the commit is not known to come from their hosts.
     pub unexplained: Vec<String>,
+    /// The other clusters whose hosts have failed on the commit, and then on the rollback's target too.
+    pub broken: Vec<String>,
 }
 
 impl Facts {
-    /// Returns the scope of a retry of a cluster's last commit; `None` unless that was rejected in several clusters.
+    /// Returns the scope of a retry of a cluster's last commit; `None` unless that was rejected in another cluster.
     pub(super) fn retry_scope(&self, member: &Member) -> Option<RetryScope> {
         let stage = member.stage?;
-        let commit = &member
-            .health
-            .ledger
-            .latest()
-            .filter(|it| it.is_rejected())?
-            .commit;
+        let rejected = member.health.ledger.latest().filter(|it| it.is_rejected());
+        let suspect = || {
+            let current = member.current()?;
+            // An operator's rejection stands, whatever the hosts do.
+            let is_withdrawn = self
+                .copies(stage)
+                .any(|it| it.commit == *current && it.is_withdrawal());
+            let is_rejected = self
+                .members_of(stage)
+                .any(|it| it.verdict(current).is_some_and(Verdict::is_rejected));
+            (is_rejected && !is_withdrawn).then_some(current)
+        };
+        let commit = rejected.map(|it| &it.commit).or_else(suspect)?;
         let mut scope = RetryScope {
             commit: commit.clone(),
             redeployed: Vec::new(),
             unexplained: Vec::new(),
+            broken: Vec::new(),
         };
 
         for other in self.members_of(stage) {
@@ -56,12 +66,16 @@ impl Facts {
             };
             if is_unexplained {
                 scope.unexplained.push(other.name.clone());
+            } else if verdict.is_some_and(Verdict::has_failed_on_hosts)
+                && other.health.have_hosts_failed_again
+            {
+                scope.broken.push(other.name.clone());
             }
         }
 
         let is_shared =
             !scope.unexplained.is_empty() || scope.redeployed.iter().any(|name| *name != member.name);
-        is_shared.then_some(scope)
+        (is_shared && (rejected.is_some() || !scope.broken.is_empty())).then_some(scope)
     }
 }
 

@@ -29,6 +29,17 @@ impl Situation<'_> {
             .failed
             .map(|failed| self.rollback(failed))
             .unwrap_or_default();
+        if let Some(retry) = self.retry_after_broken_hosts() {
+            // The rollback stays available, but nothing speaks against the commit any more.
+            if let Some(first) = steps.first_mut().filter(|step| step.kind != StepKind::Override) {
+                first.text.insert_str(0, "or ");
+            }
+            let rollback = steps.into_iter().map(|step| Step {
+                kind: StepKind::Override,
+                ..step
+            });
+            return [retry].into_iter().chain(rollback).collect();
+        }
         if !self.may_have_fix() {
             steps.push(push_fix());
         }
@@ -50,6 +61,27 @@ impl Situation<'_> {
             }
         }
         steps
+    }
+
+    /// Returns the retry of a suspect commit that has failed only on hosts which cannot deploy anything.
+    fn retry_after_broken_hosts(&self) -> Option<Step> {
+        let failed = self
+            .failed
+            .filter(|failed| matches!(failed.cause, Cause::Stage(_)))?;
+        let scope = self.retry_scope().filter(|scope| scope.commit == failed.commit)?;
+        if scope.broken.is_empty() || !scope.unexplained.is_empty() || self.has(Kind::FailedOnHosts) {
+            return None;
+        }
+        let text = format!(
+            "repair the hosts of {}, which also failed to deploy the rollback's target, then retry",
+            printable(&listed(&scope.broken, NAMED_MAX))
+        );
+        Some(safe_steps::retry(
+            Decide,
+            &text,
+            &failed.commit,
+            failed.stage.clone(),
+        ))
     }
 
     /// Returns the rollback to the last good commit, after its preview unless that is known to hold no surprise.

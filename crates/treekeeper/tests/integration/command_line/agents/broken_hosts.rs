@@ -7,6 +7,7 @@ use treekeeper_testkit::waiting::wait;
 use crate::support::commands::machine::{host, machine};
 use crate::support::fixture::{APP_FILES, Fixture};
 use crate::support::foreground::Foreground;
+use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 
 const DEPLOY: &str =
@@ -240,4 +241,42 @@ fn stage_waits_for_a_retry_once_the_hosts_have_deployed_the_failed_commit() {
     wait("the retry", || {
         fixture.run("fleet").stdout.contains("prod: Waiting for a retry")
     });
+}
+
+#[test]
+fn suspect_cluster_is_not_rolled_back_first_for_the_broken_hosts_of_another() {
+    let fixture = Fixture::synced(APP_FILES);
+    let (_agent, machine) = start(&fixture, "web");
+    let health = "[health]\nrun = ['true']\nevery = '100ms'\nperiod = '0s'\non_failure = 'stop'\n";
+    let cluster =
+        |name: &str, connect: &str| format!("[clusters.{name}]\nzookeeper = '{connect}'\nstage = 'prod'\n");
+    let clusters = cluster("one", fixture.connect()) + &cluster("two", &Server::shared().chroot());
+    let url = fixture.repository.url();
+    let operator = Treekeeper::offline();
+    operator.configure(&format!(
+        "git.url = {url:?}\n{health}{clusters}[[stage]]\nname = 'prod'\n"
+    ));
+    let run = |command: &str| operator.run(&Vec::from_iter(command.split(' ')));
+    let status = || serde_json::from_str::<Value>(&run("status --json --cluster two").stdout).unwrap();
+    run("sync --wait --cluster one").expect(0);
+    run("sync --wait --cluster two").expect(0);
+
+    machine.file("full", "");
+    fixture.push(2);
+    run("sync --wait --cluster two").expect(0);
+    run("sync --wait --cluster one").expect(9);
+    assert_eq!(status()["next_steps"][0]["action"], "rollback");
+
+    run("rollback 1 --force --cluster one").expect(0);
+    wait("the second failure", || {
+        status()["next_steps"][0]["action"] == "retry"
+    });
+    assert_eq!(status()["word"], "suspect");
+    let rows = run("status --cluster two").stdout;
+    let steps = rows.lines().filter(|row| row.starts_with("next"));
+    let steps = Vec::from_iter(steps.map(|row| row.split('`').next().unwrap())).join("\n");
+    assert!(
+        steps.contains("repair the hosts of one") && steps.contains("roll back to"),
+        "{rows}"
+    );
 }

@@ -1,28 +1,23 @@
-//! The operator who follows the steps, and checks N1 to N7 on the way.
+//! The operator's actions, and the checks of N1 to N7 on each of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use treekeeper_core::controller::store::pauses;
-use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
-use treekeeper_core::promotion::{Cause, LedgerChange, VerdictState, Wait};
+use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _};
+use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
 use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
-use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Observed, Revision};
-use treekeeper_sync::action::{
-    Action, Deployer, HealBody, Override, Overrides, PauseBody, Step, StepAction, StepKind, Subject, SyncBody,
-};
+use treekeeper_sync::action::{Action, Override, Overrides, PauseBody, Step, StepKind, SyncBody};
 use treekeeper_sync::exchange::remember_host;
 use treekeeper_sync::gate::Blame;
 use treekeeper_sync::intervention::Command;
-use treekeeper_sync::remedies::SyncCommand;
 
-use super::screen::{first_action, rewind};
 use crate::actors::{self, Fleet, Hardware, Scene, Service};
 use crate::checker::Who;
 use crate::pipeline::incident::change_ledger;
@@ -35,8 +30,6 @@ use crate::time::{MILLISECOND, Micros, SECOND};
 
 /// The time in which a deployment gets its verdict and its response.
 pub(super) const SETTLE: Micros = 4 * SECOND;
-const ACTS_MAX: usize = 5;
-const ROUNDS_MAX: usize = 15;
 
 /// The operator, and what has been seen to fail.
 pub(super) struct OnCall {
@@ -299,90 +292,6 @@ impl OnCall {
         }
     }
 
-    /// Follows each cluster's steps, and takes its decisions, until all are `ok`.
-    pub(super) async fn follow_to_the_end(&mut self) {
-        let world = self.scene(0).world.clone();
-        let mut open = 0;
-        for round in 0..ROUNDS_MAX {
-            self.settle().await;
-            let mut clusters = 0..self.fleet.clusters.len();
-            let Some(first) = clusters.find(|cluster| self.status(*cluster).word() != ClusterCondition::Ok)
-            else {
-                return;
-            };
-            open = first;
-            for cluster in first..self.fleet.clusters.len() {
-                Box::pin(self.follow(cluster)).await;
-            }
-            if round == 1 {
-                world.with(|inner| inner.rates.git = 0);
-                self.fleet
-                    .clusters
-                    .iter()
-                    .for_each(|cluster| cluster.scene.machines.repair());
-            }
-        }
-        self.blame("N6", open, "the steps do not lead to ok");
-    }
-
-    /// Follows the first step that acts until there is a wait or a decision, and takes that decision.
-    pub(super) async fn follow(&mut self, cluster: usize) {
-        let scene = self.scene(cluster);
-        for _ in 0..=ACTS_MAX {
-            let steps = self.read_screen(cluster).await;
-            let status = self.status(cluster);
-            for (kind, count) in [
-                (Kind::Applying, "on call: incomplete syncs"),
-                (Kind::HostsBroken, "on call: broken hosts"),
-                (Kind::HostsAbsent, "on call: absent hosts"),
-                (Kind::HostsHolding, "on call: holding hosts"),
-            ] {
-                if status.has(kind) {
-                    scene.world.count(count);
-                }
-            }
-            let Some(mut step) = first_action(&steps) else {
-                if status.decision().is_empty() && status.word() != ClusterCondition::Ok {
-                    self.blame("N2", cluster, "there is no step");
-                }
-                return;
-            };
-
-            scene
-                .world
-                .trace(|| format!("cluster {cluster} follows: {}", step.phrase()));
-            self.name_target(cluster, &mut step).await;
-            match (step.kind, &step.action) {
-                (StepKind::Override, _) => return self.blame("N2", cluster, "an override comes first"),
-                (_, Some(StepAction::Run(action))) => self.take(cluster, &step, action).await,
-                (_, Some(StepAction::Capture(_) | StepAction::CaptureDrift)) => {
-                    self.run(cluster, Action::Heal(HealBody::default())).await
-                }
-                (_, Some(StepAction::Show(Subject::NewStatus))) => {
-                    author::push_good(&scene);
-                    // The last fix was not near the failed change, which is therefore in the other service.
-                    if holds_failed_change(&status) {
-                        author::push_other_service(&scene);
-                    }
-                }
-                (StepKind::Decide, None) => match rewind(&steps) {
-                    // The simulated repository has no merges, so the operator accepts a force push.
-                    Some((rewind, action)) => self.take(cluster, rewind, action).await,
-                    None if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
-                        self.accept_force_push(cluster).await
-                    }
-                    // A step outside treekeeper names the znodes that a rollback has left.
-                    None => drop(operator::recover(&self.fleet, false).await),
-                },
-                _ => scene.world.count("on call: waits"),
-            }
-            if step.kind != StepKind::Act {
-                return;
-            }
-        }
-        self.blame("N2", cluster, "five steps were not enough");
-    }
-
     /// Syncs with `--allow-rewind` as the manual says, whatever the screen offers.
     pub(super) async fn accept_force_push(&mut self, cluster: usize) {
         let accept = SyncBody {
@@ -391,24 +300,6 @@ impl OnCall {
         };
         let of_manual = Step::new(StepKind::Decide, "accept the force push");
         self.take(cluster, &of_manual, &Action::Sync(accept)).await
-    }
-
-    /// Replaces the number in a rollback by its commit, as its preview does.
-    async fn name_target(&self, cluster: usize, step: &mut Step) {
-        if let Some(Action::Rollback(body)) = step.run().cloned()
-            && step.commit.is_none()
-            && let Ok(connection) = Service::of_command(&self.fleet, cluster).connect().await
-        {
-            if let Ok((commit, _)) = rollback::resolve(&body.target, connection.session()).await {
-                let command = SyncCommand::new(
-                    Deployer::Rollback,
-                    &crate::git::revision(&commit),
-                    body.overrides(),
-                );
-                *step = command.step(step.kind, "roll back to");
-            }
-            connection.close().await;
-        }
     }
 
     /// N3: a retry in `cluster` lifts the failures of a commit in its whole stage. Only the machines that the story has
@@ -429,7 +320,7 @@ impl OnCall {
     }
 
     /// Runs the action of a step, and checks N3 to N5, N7 and N16.
-    async fn take(&mut self, cluster: usize, step: &Step, action: &Action) {
+    pub(super) async fn take(&mut self, cluster: usize, step: &Step, action: &Action) {
         let world = self.scene(cluster).world.clone();
         let before = self.status(cluster);
         let (named, count) = match action {
@@ -488,18 +379,4 @@ impl OnCall {
             }
         }
     }
-}
-
-/// Returns whether a stage, or else the gate for failed commits, holds the next commit for an earlier one's change.
-fn holds_failed_change(status: &ClusterStatus) -> bool {
-    let is_same_change = |wait: &Wait| match wait {
-        Wait::Rejected(rejection) => matches!(rejection.cause, Cause::SameChange { .. }),
-        _ => false,
-    };
-    status
-        .known
-        .held_back
-        .iter()
-        .any(|held| is_same_change(&held.wait))
-        || (status.holds_successor() && status.codes().contains(&Code::FAILED_COMMIT))
 }

@@ -44,8 +44,8 @@ impl<P: Process> Daemon<P> {
             Err(error) if SessionOf::<P>::is_denied(&error) => {
                 if self.replica.is_demoted(session.id()) {
                     self.runtime.warn(
-                        "this daemon may no longer write to ZooKeeper, so it gives up the leadership; reload it \
-                         with the credentials of a syncer",
+                        "this daemon may no longer write to ZooKeeper, so it gives up the leadership; \
+                         reload it with the credentials of a syncer",
                     );
                 }
                 self.known.leader = None;

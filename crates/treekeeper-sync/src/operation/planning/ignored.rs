@@ -92,8 +92,8 @@ impl Deployment<'_> {
             _ => ("are not in git, and stay", "them"),
         };
         receipt.warn_once(format!(
-            "{} {verb} under the old root; if the root was renamed, copy {them} yourself, and add the new path to \
-             `ignore` in [ownership] first",
+            "{} {verb} under the old root; if the root was renamed, add the new path to `ignore` in \
+             [ownership], and copy {them} yourself",
             printable(&listed(&left, NAMED_REVIEW_MAX))
         ));
     }

@@ -29,7 +29,7 @@ use progress::{for_failing_fetch, held_back};
 use recovery::{name_retried_clusters, still_unhealthy};
 use situation::{Situation, distinct, without_plan};
 
-pub use drift::{for_drift, for_reported_acls, with_ways_to_keep_drift};
+pub use drift::{for_drift, for_reported_acls, with_ways_to_end_drift};
 pub use holds::{end_of, lifting};
 pub use progress::{after_interruption, after_plan, after_preview};
 pub use review::in_review;

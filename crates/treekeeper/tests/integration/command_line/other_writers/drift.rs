@@ -332,3 +332,20 @@ fn manually_deleted_znode_is_classified_as_drift() {
         );
     }
 }
+
+#[test]
+fn status_lists_the_repair_of_drift_only_for_programs_and_with_verbose() {
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    fixture.session().set("/a", br#"{"n":2}"#);
+    assert!(!fixture.run("status").stdout.contains("--repair"));
+    assert!(fixture.run("status -v").stdout.contains("--repair"));
+
+    let status: serde_json::Value = serde_json::from_str(&fixture.run("status --json").stdout).unwrap();
+    let repair = status["next_steps"].as_array().unwrap().last().unwrap();
+    let command = repair["command"].as_str().unwrap();
+    fixture
+        .run(command.strip_prefix("treekeeper ").unwrap())
+        .expect(0);
+
+    assert_eq!(fixture.session().json("/a")["n"], 1);
+}

@@ -88,7 +88,7 @@ fn agent_warns_that_a_reload_keeps_its_servers() {
             "zookeeper = {servers:?}\n[agent]\nhost = 'web-1'\nrun_directory = {run_directory:?}\ndeploy = ['true']"
         ));
     };
-    configure(&fixture.connect());
+    configure(fixture.connect());
     let mut agent = Foreground::start_with_messages(&treekeeper, &["agent"]);
     agent.line_with("deployed");
 

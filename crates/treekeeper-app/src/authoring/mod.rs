@@ -1,6 +1,7 @@
 //! Creates, checks and edits tree files, and imports or sets znodes by hand.
 
 pub mod capture;
+pub mod clone_repository;
 pub mod edit;
 pub mod export_files;
 pub mod export_secrets;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
+use treekeeper_sources::treefile::named_files;
 
 use crate::engine;
 use crate::files::file_error::FileError;
@@ -35,7 +36,7 @@ impl Worktree {
         let (layers, own) = candidates(&settings.meaning().path, &absolute);
 
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
-        if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
+        if !has_files(&settings.meaning().path, &absolute) {
             return Err(Problem::error(format!(
                 "{} has no {SETTINGS_FILE} and no tree files",
                 shown(&layers[0])
@@ -48,9 +49,8 @@ impl Worktree {
 
         let snapshot = Snapshot::of(top)
             .map_err(|error| Problem::error(format!("cannot read {}: {error}", shown(top))))?;
-        for layer in own.map_or(layers, |own| vec![own.to_owned()]) {
-            check_is_complete(&snapshot, top, &layer, settings)?;
-        }
+        let layers = own.map_or(layers, |own| vec![own.to_owned()]);
+        check_is_complete(&snapshot, top, &layers, settings)?;
         let path = own.and_then(|own| own.strip_prefix(top).ok());
         let path = path.map(|path| path.to_string_lossy().into_owned());
         settings.replace_repository(&snapshot, path);
@@ -67,6 +67,17 @@ impl Worktree {
 pub fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
     let (layers, own) = candidates(configured, directory);
     own.map_or(layers, |own| vec![own.to_owned()])
+}
+
+/// Returns whether a command in this absolute directory finds a repository file or tree files.
+pub fn has_files(configured: &str, directory: &Path) -> bool {
+    has_layers(configured, directory) || candidates(configured, directory).1.is_some()
+}
+
+/// Returns whether a configured layer in the clone of an absolute directory has a repository file or tree files.
+pub(super) fn has_layers(configured: &str, directory: &Path) -> bool {
+    let layers = configured_layers(configured, directory);
+    layers.iter().any(|layer| has_tree(layer))
 }
 
 /// Returns the configured layers in the clone of an absolute directory, and the nearest directory with tree files or a
@@ -89,33 +100,61 @@ pub fn configured_layers(configured: &str, directory: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
+/// The files of a working tree that a sync would read.
+pub(super) struct DeployedFiles<'a> {
+    layers: &'a [PathBuf],
+    /// The mounted files and directories, and the files that tree files name as values.
+    named: Vec<PathBuf>,
+}
+
+impl<'a> DeployedFiles<'a> {
+    /// Reads the files of these absolute directories. The plan reports those that cannot be read.
+    pub(super) fn of(layers: &'a [PathBuf], settings: &Settings) -> DeployedFiles<'a> {
+        let limits = settings.read_limits();
+        let mut named = Vec::new();
+        for layer in layers {
+            let file = git::read_settings(layer, &limits).ok().flatten();
+            let declared = file.and_then(|file| engine::repository_settings(&Arc::new(file)).ok());
+            let mut mounts = settings.rules().mounts;
+            mounts.extend(declared.into_iter().flat_map(|it| it.mounts).map(|it| it.mount));
+            named.extend(mounts.iter().map(|mount| layer.join(&mount.from)));
+
+            let tree_files = git::read_directory(layer, &limits).unwrap_or_default();
+            named.extend(
+                tree_files
+                    .iter()
+                    .flat_map(named_files)
+                    .map(|file| layer.join(file)),
+            );
+        }
+        DeployedFiles { layers, named }
+    }
+
+    /// Returns whether a sync would read the file at this absolute path, which need not exist.
+    pub(super) fn contains(&self, file: &Path) -> bool {
+        let name = file.file_name().unwrap_or_default();
+        let is_tree = name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes());
+        let is_in_layer = self.layers.iter().any(|layer| file.parent() == Some(layer));
+        (is_tree && is_in_layer) || self.named.iter().any(|named| file.starts_with(named))
+    }
+}
+
 /// Refuses a sparse checkout that lacks files of a layer or its mounts, since the plan would delete their znodes.
 fn check_is_complete(
     snapshot: &Snapshot,
     top: &Path,
-    layer: &Path,
+    layers: &[PathBuf],
     settings: &Settings,
 ) -> Result<(), Problem> {
     if snapshot.omitted.is_empty() {
         return Ok(());
     }
-    // The plan reports a repository file that cannot be read.
-    let file = git::read_settings(layer, &settings.read_limits()).ok().flatten();
-    let declared = file.and_then(|file| engine::repository_settings(&Arc::new(file)).ok());
-    let mut mounts = settings.rules().mounts;
-    mounts.extend(declared.into_iter().flat_map(|it| it.mounts).map(|it| it.mount));
-
-    let is_needed = |file: &&PathBuf| {
-        let file = top.join(file);
-        let name = file.file_name().unwrap_or_default();
-        let is_tree = file.parent() == Some(layer)
-            && (name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes()));
-        is_tree
-            || mounts
-                .iter()
-                .any(|mount| file.starts_with(layer.join(&mount.from)))
-    };
-    match snapshot.omitted.iter().find(is_needed) {
+    let deployed = DeployedFiles::of(layers, settings);
+    match snapshot
+        .omitted
+        .iter()
+        .find(|file| deployed.contains(&top.join(file)))
+    {
         Some(file) => Err(Problem::error(format!(
             "the sparse checkout does not include {}",
             printable(&file.to_string_lossy())

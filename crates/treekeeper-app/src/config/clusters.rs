@@ -104,11 +104,14 @@ impl Sources {
         Ok((files::joined(&layers)?, stage))
     }
 
-    /// Returns whether a top-level key is set, for all clusters or in the section of this one.
+    /// Returns whether a key, such as `git.path`, is set for all clusters or in the section of this one.
     pub fn sets(&self, cluster: Option<&str>, key: &str) -> bool {
         let section = cluster.and_then(|name| self.shared.clusters.get(name));
         let mut tables = self.layers.iter().map(|layer| &layer.table).chain(section);
-        tables.any(|table| table.contains_key(key))
+        tables.any(|table| match key.split_once('.') {
+            Some((section, key)) => table.get(section).is_some_and(|keys| keys.get(key).is_some()),
+            None => table.contains_key(key),
+        })
     }
 
     /// Returns the layers of a cluster, of which the last is its section.

@@ -1,5 +1,6 @@
 //! The caller's overrides, usually flags, which take precedence over the environment and the files.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use treekeeper_model::Overlay;
@@ -34,6 +35,8 @@ pub struct Overrides {
     pub overlay: Option<Overlay>,
     pub lock: Option<LockStyle>,
     pub environment: Environment,
+    /// The values that a clone supplies for the clusters without a URL, by the name of each cluster's section.
+    pub from_clone: BTreeMap<Option<String>, Overrides>,
 }
 
 impl Overrides {

@@ -113,6 +113,12 @@ impl RepositorySource {
         self
     }
 
+    /// Gives up after the first failed fetch.
+    pub fn without_retries(mut self) -> RepositorySource {
+        self.options.retries = 0;
+        self
+    }
+
     /// Skips the fetch if the mirror has the commit. This is meant for a commit that is named by its id.
     pub fn mirror_first(mut self) -> RepositorySource {
         self.asks_mirror_first = true;

@@ -31,6 +31,18 @@ pub(super) fn masked(text: &str) -> String {
         .collect()
 }
 
+/// Returns `text` without the user information of `url`, not even the user of ssh.
+pub fn without_user(text: &str, url: &str) -> String {
+    let (_, rest) = scheme_of(url);
+    match rest.rsplit_once('@') {
+        Some((user, _)) if !url.starts_with('/') => {
+            let text = text.replace(&format!("{user}@"), "");
+            text.replace(&format!("{HIDDEN}@"), "")
+        }
+        _ => text.to_owned(),
+    }
+}
+
 /// Returns the printable part of a refused URL: the scheme and the text after the last `@`.
 ///
 /// A malformed URL may have its password anywhere.

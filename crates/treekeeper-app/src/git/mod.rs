@@ -37,6 +37,7 @@ mod remote;
 mod server_path;
 mod text;
 mod url;
+mod user_clone;
 mod version;
 mod worktree;
 
@@ -52,6 +53,7 @@ pub use error::{EntryKind, GitError, HeadKind, Limit};
 pub use halt::Halt;
 pub use history::{BranchLead, CommitMetadata, Relation};
 pub use listing::{Changed, Entry, EntryChange, read_listing};
+pub use mask::without_user;
 pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, RETRIES, RETRY_PAUSE, ReadLimits};
 pub(crate) use read::is_tree_file;
@@ -59,6 +61,7 @@ pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
 pub use server_path::{commit_page, server_path};
 pub use text::escape;
 pub use url::GitUrl;
+pub use user_clone::UserClone;
 pub use version::version;
 pub use worktree::{Snapshot, WorktreeError, has_remote, is_shallow, keeps_line_endings, stage};
 

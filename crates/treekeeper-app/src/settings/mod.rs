@@ -64,6 +64,10 @@ pub struct Settings {
     lacks_history: bool,
     /// Whether a file or the environment sets `allow_from_git`.
     has_allow_from_git: bool,
+    /// Whether a flag, a file or the environment sets `git.path`.
+    has_path: bool,
+    /// Whether one of them sets `overlay`.
+    has_overlay: bool,
 }
 
 impl Settings {
@@ -108,6 +112,9 @@ impl Settings {
         if name.is_none() || name == overrides.cluster.as_deref() || sources.shared.clusters.len() == 1 {
             overrides.apply(&mut config);
         }
+        if let Some(from_clone) = overrides.from_clone.get(&name.map(str::to_owned)) {
+            from_clone.apply(&mut config);
+        }
         let stage = name
             .map(|name| stages::of_cluster(&config.stage, name, stage.as_deref()))
             .transpose()?;
@@ -117,8 +124,32 @@ impl Settings {
             stage: stage.flatten(),
             lacks_history: false,
             has_allow_from_git: sources.sets(name, "allow_from_git"),
+            has_path: overrides.path.is_some() || sources.sets(name, "git.path"),
+            has_overlay: overrides.overlay.is_some() || sources.sets(name, "overlay"),
             config,
         })
+    }
+
+    /// Returns the settings with further overrides.
+    pub fn with(&self, overrides: &Overrides) -> Settings {
+        let mut settings = self.clone();
+        overrides.apply(&mut settings.config);
+        settings
+    }
+
+    /// Returns whether the layers are configured.
+    pub fn sets_path(&self) -> bool {
+        self.has_path
+    }
+
+    /// Returns whether the overlay mode is configured.
+    pub fn sets_overlay(&self) -> bool {
+        self.has_overlay
+    }
+
+    /// Returns the name of the cluster's `[clusters.NAME]` section.
+    pub fn section(&self) -> Option<&str> {
+        self.section.as_deref()
     }
 
     /// Returns whether the cluster has a `[clusters.NAME]` section.
@@ -374,6 +405,11 @@ impl Settings {
     /// Returns the URL of the configured repository.
     pub fn git_url(&self) -> Option<&str> {
         self.config.git.url.as_deref()
+    }
+
+    /// Returns the configured branch.
+    pub fn git_branch(&self) -> Option<&str> {
+        self.config.git.branch.as_deref()
     }
 
     /// Returns the size limits that are checked before tree files are read.

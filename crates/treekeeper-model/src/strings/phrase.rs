@@ -144,24 +144,24 @@ impl Phrase {
 
     /// Appends another phrase.
     pub fn then(self, other: &Phrase) -> Phrase {
-        self.then_mapped(other, CommandLine::clone, |_| false)
+        self.then_mapped(other, CommandLine::clone, |_, _| None)
     }
 
-    /// Appends another phrase, with each of its commands changed, and with a note if its reader `lacks` the role.
+    /// Appends another phrase, with each of its commands changed, and followed by the `note` on it and its role.
     pub fn then_mapped(
         mut self,
         other: &Phrase,
         change: impl Fn(&CommandLine) -> CommandLine,
-        lacks: impl Fn(&str) -> bool,
+        note: impl Fn(&CommandLine, Option<&str>) -> Option<String>,
     ) -> Phrase {
         for (words, span) in other.spanned_parts() {
             self = self.words(words);
             let Some(span) = span else { continue };
             self = self.command(change(&span.arguments));
-            self = match &span.role {
-                Some(role) if lacks(role) => self.words(&format!(" (needs the {role} role)")),
-                Some(role) => self.needing(role),
-                None => self,
+            self = match (note(&span.arguments, span.role.as_deref()), &span.role) {
+                (Some(note), _) => self.words(&format!(" ({note})")),
+                (None, Some(role)) => self.needing(role),
+                (None, None) => self,
             };
         }
         self
@@ -232,7 +232,7 @@ mod tests {
             "/a`b c"
         );
         let completed =
-            Phrase::default().then_mapped(&phrase, |command| command.clone().with("-v"), |_| false);
+            Phrase::default().then_mapped(&phrase, |command| command.clone().with("-v"), |_, _| None);
         assert_eq!(
             &*completed,
             "`treekeeper stop` {} has it: `treekeeper blame '/a`b c' -v`."

@@ -1,5 +1,6 @@
 //! The options of every command, and how they override the environment and the files.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
@@ -27,7 +28,8 @@ pub struct Global {
     #[arg(long, global = true, value_name = "NAME")]
     pub cluster: Option<String>,
 
-    /// Git repository: an ssh or https URL, or a local path
+    /// Git repository: an ssh or https URL, or a local path [default: the current clone; only for reading if it has
+    /// a remote]
     #[arg(short, long, global = true, value_name = "GIT_URL")]
     pub url: Option<String>,
     /// Branch to deploy [default: the remote's HEAD]
@@ -65,6 +67,10 @@ pub struct Global {
     /// When to use color
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub color: ColorArg,
+
+    /// The values that the clone around the working directory supplies, by the name of each cluster's section.
+    #[arg(skip)]
+    pub from_clone: BTreeMap<Option<String>, Overrides>,
 }
 
 /// `--color`.
@@ -91,8 +97,15 @@ impl Global {
             tree_directory: self.tree_directory.clone(),
             overlay: self.overlay,
             lock: self.lock,
+            from_clone: self.from_clone.clone(),
             ..Overrides::default()
         }
+    }
+
+    /// Adds the values that a clone supplies for the cluster with these settings.
+    pub fn complete_from_clone(&mut self, settings: &Settings, values: Overrides) {
+        self.from_clone
+            .insert(settings.section().map(str::to_owned), values);
     }
 
     /// Adds the options that select the cluster and the repository to the commands in hints.

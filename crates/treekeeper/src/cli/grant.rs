@@ -20,6 +20,7 @@ use treekeeper_sync::action::{Action, CommitBody, GrantBody};
 use super::action::Reason;
 use super::client::perform;
 use super::global::Global;
+use super::in_clone::{self, Clusters, Purpose};
 use super::output::{JsonReceipt, print_performed};
 use super::reply::print_ok;
 use super::runtime::block_on;
@@ -110,6 +111,12 @@ impl GrantArgs {
             return self.remotely(&daemon, global, action, reason);
         }
 
+        let purpose = if self.dry_run {
+            Purpose::PlanOfCommit
+        } else {
+            Purpose::Write
+        };
+        let global = &in_clone::locally(global, Clusters::All, purpose)?;
         let settings = global.fleet()?;
         // Read the state of the clusters. `judged` is an error if that state does not allow the request.
         let (mut request, mut facts) = surveyed(&settings, &action, reason)?;

@@ -22,6 +22,7 @@ mod global;
 mod grant;
 mod help;
 mod hints;
+mod in_clone;
 mod init_commands;
 mod init_report;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]

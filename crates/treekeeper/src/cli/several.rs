@@ -17,6 +17,7 @@ use super::action::ActionArgs;
 use super::client::show;
 use super::global::Global;
 use super::hints;
+use super::in_clone::Clusters;
 use super::runtime::block_on;
 use super::say;
 use super::server::ServerArgs;
@@ -126,6 +127,15 @@ impl FleetSelectionArgs {
             }
         }
         Ok(exit)
+    }
+
+    /// Returns the clusters that the command reads.
+    pub fn scope(&self) -> Clusters<'static> {
+        if self.all || self.stage.is_some() {
+            Clusters::All
+        } else {
+            Clusters::Selected
+        }
     }
 
     fn is_set(&self, global: &Global) -> Result<bool, Problem> {

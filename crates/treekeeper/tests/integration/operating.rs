@@ -81,7 +81,7 @@ fn lifecycle_guide_runs_from_a_rename_to_the_removal() {
 
 #[test]
 fn readme_and_migration_examples_match_the_actual_output() {
-    play_section(README, "Example", &mut Shell::new());
+    play_section(README, "Example", Shell::new().forget_repository());
     play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 4);
 }
 

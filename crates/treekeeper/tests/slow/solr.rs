@@ -45,7 +45,11 @@ fn play_beside_solr(version: &'static str, play: impl FnOnce(&mut Shell)) {
 #[test]
 fn readme_solr_commands_behave_as_documented() {
     play_beside_solr(SOLR_10, |shell| {
-        play_section(&format!("{ROOT}/README.md"), "Example: Solr configsets", shell)
+        play_section(
+            &format!("{ROOT}/README.md"),
+            "Example: Solr configsets",
+            shell.forget_repository(),
+        )
     });
 }
 

@@ -157,6 +157,13 @@ impl Shell {
         }
     }
 
+    /// Removes the repository from the machine configuration, which then has only the cluster.
+    pub fn forget_repository(&mut self) -> &mut Shell {
+        let text = format!("zookeeper = \"{}\"\n", self.fixture.connect());
+        fs::write(self.home.join(".config/treekeeper/treekeeper.toml"), text).unwrap();
+        self
+    }
+
     /// Runs an action of another client: `create PATH [DATA]`, `set PATH DATA`, `delete PATH`, `deleteall PATH`,
     /// `candidate PREFIX [DATA]` (of a lock; its session stays open).
     fn meanwhile(&mut self, words: &str) {

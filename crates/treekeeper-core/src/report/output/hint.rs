@@ -18,6 +18,8 @@ const READS_GIT: &str = "apply approve blame capture collections diff doctor fle
                          reject restore retry rollback serve status sync";
 /// The commands that act on all clusters.
 const FLEET_ACTIONS: &str = "approve fleet promote reject";
+/// The commands that write a commit, or a decision about one, to ZooKeeper.
+const DEPLOYS: &str = "apply approve promote reject rollback sync";
 /// The options that keep a command from running in a daemon.
 const LOCAL_OPTIONS: [&str; 5] = ["--out", "--worktree", "--against", "--base", "--show-secrets"];
 
@@ -30,6 +32,9 @@ pub struct Invocation {
     /// The reader's role in a daemon; `None` if the commands do not go through one.
     #[serde(skip)]
     role: Option<Role>,
+    /// Whether the reader's machine may only read the repository.
+    #[serde(skip)]
+    is_read_only: bool,
 }
 
 /// The commands that an option is added to.
@@ -82,9 +87,14 @@ impl Invocation {
         self.role = Some(role);
     }
 
+    /// Makes the commands that deploy say where they can run, since the reader's machine would refuse them.
+    pub fn forbid_deploying(&mut self) {
+        self.is_read_only = true;
+    }
+
     /// Returns a command with the options that apply to it.
     pub fn command(&self, bare: &CommandLine) -> CommandLine {
-        let is_in = |names: &str| names.split(' ').any(|name| name == bare.name());
+        let is_in = |names: &str| is_one_of(names, bare);
         let has_any = |flags: &[&str]| flags.iter().any(|flag| bare.has(flag));
         let takes = |scope: Scope| match scope {
             Scope::Server => is_in(REMOTE) && !has_any(&LOCAL_OPTIONS),
@@ -116,10 +126,27 @@ impl Invocation {
         line
     }
 
-    /// Returns a phrase with the options added to each of its commands, and with the roles that the reader lacks.
+    /// Returns a phrase with the options added to each of its commands, and with what the reader lacks to run them.
     pub fn complete(&self, phrase: &Phrase) -> Phrase {
-        let lacks = |needed: &str| self.role.is_some_and(|role| Some(role) < Role::named(needed));
-        Phrase::default().then_mapped(phrase, |command| self.command(command), lacks)
+        Phrase::default().then_mapped(
+            phrase,
+            |command| self.command(command),
+            |command, role| self.obstacle(command, role),
+        )
+    }
+
+    /// Returns why the reader cannot run a command, which needs this role in a daemon.
+    fn obstacle(&self, command: &CommandLine, needed: Option<&str>) -> Option<String> {
+        if self.is_read_only && is_one_of(DEPLOYS, command) && !command.has("--dry-run") {
+            let other = if is_one_of(REMOTE, command) {
+                ", or with --server"
+            } else {
+                ""
+            };
+            return Some(format!("on a configured machine{other}"));
+        }
+        let needed = needed?;
+        (Some(self.role?) < Role::named(needed)).then(|| format!("needs the {needed} role"))
     }
 
     /// Returns only the options of these scopes.
@@ -133,6 +160,7 @@ impl Invocation {
                 .collect(),
             plan_file: None,
             role: self.role,
+            is_read_only: self.is_read_only,
         }
     }
 
@@ -142,6 +170,10 @@ impl Invocation {
             *scope = narrower;
         }
     }
+}
+
+fn is_one_of(names: &str, command: &CommandLine) -> bool {
+    names.split(' ').any(|name| name == command.name())
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use crate::cli::action::Reason;
 use crate::cli::client::call;
 use crate::cli::global::Global;
 use crate::cli::hints;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::output::{JsonReceipt, print_performed};
 use crate::cli::overrides::{OverrideArgs, TakesOverrides};
 
@@ -52,6 +53,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let overrides = &options.flags.overrides;
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
     hints::add(|reader| reader.add(Scope::Apply, "--reason", options.why.reason.as_ref()));
+    let global = &in_clone::locally(global, Clusters::Selected, Purpose::Write)?;
     let service = global
         .service()?
         .waiting(overrides.lock_wait_ms.map(Duration::from_millis));

@@ -8,6 +8,7 @@ use treekeeper_core::znode_path::znode_path;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
@@ -37,14 +38,12 @@ pub struct BlameArgs {
 pub fn run(global: &Global, options: &BlameArgs) -> Result<Exit, Problem> {
     let key = options.key.clone();
     let revision = options.revision.clone();
+    let path = znode_path(&options.znode)?;
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Report)?;
     show(
         global,
         &options.server,
-        &Query::Blame {
-            path: znode_path(&options.znode)?,
-            key,
-            revision,
-        },
+        &Query::Blame { path, key, revision },
         global.view(),
     )
 }

@@ -29,6 +29,7 @@ use treekeeper_sync::plan::Change;
 use treekeeper_sync::remedies::Command;
 
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};
 use crate::cli::{client, output, reply, say, signals};
@@ -81,6 +82,7 @@ impl CaptureArgs {
 
 /// Captures the drift and returns 0, or 1 if some of it is left.
 pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
+    let global = &in_clone::locally(global, Clusters::Selected, Purpose::Report)?;
     let settings = global.settings()?;
     let connection = settings.connection()?.for_reading();
     let paths = options.paths.iter().map(|path| znode_path(path));

@@ -17,6 +17,7 @@ use treekeeper_model::counted;
 use treekeeper_sync::solr::DeclaredCollection;
 
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::progress_line::shown;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
@@ -50,6 +51,12 @@ pub struct CollectionsArgs {
 
 /// Runs the command.
 pub fn run(global: &Global, options: &CollectionsArgs) -> Result<Exit, Problem> {
+    let purpose = if options.create && !options.dry_run {
+        Purpose::Write
+    } else {
+        Purpose::Report
+    };
+    let global = &in_clone::locally(global, Clusters::Selected, purpose)?;
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let (

@@ -10,6 +10,7 @@ use treekeeper_core::znode_path::znode_path;
 
 use crate::cli::client::show_with;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::server::ServerArgs;
 
@@ -47,6 +48,7 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
         ..output::view(global, options.format)?
     };
     let within = Some(znode_path(&options.path)?).filter(|path| !path.is_root());
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Report)?;
     show_with(
         global,
         &options.server,

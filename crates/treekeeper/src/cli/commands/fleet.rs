@@ -13,6 +13,7 @@ use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_model::{Revision, listed, printable, quoted};
 
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
@@ -53,6 +54,7 @@ pub struct FleetArgs {
 
 /// Prints the state of the fleet, or the progress of one commit.
 pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::All, Purpose::Report)?;
     if let Some(revision) = &options.commit {
         return follow(global, options, revision);
     }

@@ -7,6 +7,7 @@ use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
@@ -49,17 +50,13 @@ struct ShowArgs {
 
 /// Prints the recorded deployments, or one of them.
 pub fn run(global: &Global, options: &HistoryArgs) -> Result<Exit, Problem> {
-    let (query, full) = match &options.command {
-        Some(HistoryCommand::Show(options)) => (Query::Deployment(options.number), options.full),
-        None => (Query::History, false),
+    let Some(HistoryCommand::Show(shown)) = &options.command else {
+        return show(global, &options.server, &Query::History, global.view());
     };
-    show(
-        global,
-        &options.server,
-        &query,
-        View {
-            full,
-            ..global.view()
-        },
-    )
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Report)?;
+    let view = View {
+        full: shown.full,
+        ..global.view()
+    };
+    show(global, &options.server, &Query::Deployment(shown.number), view)
 }

@@ -14,10 +14,12 @@ use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::phrase;
 use treekeeper_sync::action::Overrides;
+use treekeeper_sync::snapshot::Snapshot;
 
 use crate::cli::client::{call, show_with};
 use crate::cli::flags::OnDriftArgs;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
@@ -89,6 +91,21 @@ pub struct PlanArgs {
     server: ServerArgs,
 }
 
+impl PlanArgs {
+    /// Returns the global options with what the clone supplies for these clusters.
+    fn in_clone(&self, global: &Global, clusters: Clusters<'_>) -> Result<Global, Problem> {
+        if let Some(directory) = &self.worktree {
+            return Ok(in_clone::for_worktree(global, clusters, directory));
+        }
+        let purpose = if self.revision.is_some() {
+            Purpose::PlanOfCommit
+        } else {
+            Purpose::Plan
+        };
+        in_clone::unless_remote(global, &self.server, clusters, purpose)
+    }
+}
+
 /// Prints the plan and returns 0, or 2 with `--exit-code` if anything would change.
 ///
 /// With `--check`, returns the exit code that a sync would have.
@@ -125,6 +142,15 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         return output::print_answer(&answer, view);
     }
 
+    let snapshot = options.against.as_deref();
+    let snapshot = snapshot
+        .map(|file| snapshot::read(file, std::io::stdin().lock()))
+        .transpose()?;
+    let clusters = snapshot
+        .as_ref()
+        .map_or(Clusters::Selected, |it| Clusters::Snapshot(&it.cluster));
+    let global = &options.in_clone(global, clusters)?;
+
     // A plan that reads and writes no local files is an ordinary query, which a daemon can answer too.
     let has_files = options.out.is_some() || options.worktree.is_some() || options.against.is_some();
     if !has_files && (global.branch.is_none() || options.server.is_set()) {
@@ -137,7 +163,7 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         );
     }
 
-    let (mut answer, is_saved) = with_local_files(global, options, preview)?;
+    let (mut answer, is_saved) = with_local_files(global, options, snapshot.as_ref(), preview)?;
     if let Answer::Plan(plan, _) = &mut answer {
         plan.names_branch = global.branch.is_some();
         plan.is_saved = is_saved;
@@ -176,6 +202,7 @@ fn against_base(
 fn with_local_files(
     global: &Global,
     options: &PlanArgs,
+    snapshot: Option<&Snapshot>,
     preview: SyncPreview,
 ) -> Result<(Answer, bool), Problem> {
     let mut settings = global.settings()?;
@@ -187,11 +214,10 @@ fn with_local_files(
 
     let mut answer;
     let mut is_saved = false;
-    if let Some(file) = &options.against {
-        let snapshot = snapshot::read(file, std::io::stdin().lock())?;
+    if let Some(snapshot) = snapshot {
         answer = ClusterService::plan_against(
             settings,
-            &snapshot,
+            snapshot,
             &preview,
             &mut say::event_printer(global.quiet),
         )?;
@@ -229,6 +255,7 @@ fn plan_fleet(
         return Err(Problem::usage("--fleet and --cluster cannot be combined"));
     }
 
+    let global = &options.in_clone(global, Clusters::All)?;
     let mut plan: FleetPlan = match options.server.daemon(global)? {
         Some(daemon) => {
             let encoded = serde_json::to_string(preview).unwrap_or_else(|_| unreachable!("it is plain JSON"));

@@ -10,6 +10,7 @@ use treekeeper_sync::action::{Action, Deployer, RollbackBody};
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::hints;
+use crate::cli::in_clone::{self, Purpose};
 use crate::cli::overrides::{OverrideArgs, TakesOverrides};
 use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
@@ -60,6 +61,13 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     hints::add(|reader| reader.add(Scope::Rollback, "--reason", options.action.why.reason.as_ref()));
 
     let rollback = RollbackBody::new(options.target.clone(), options.flags.overrides.clone());
+
+    let purpose = if options.dry_run {
+        Purpose::PlanOfCommit
+    } else {
+        Purpose::Write
+    };
+    let global = &in_clone::unless_remote(global, &options.server, options.clusters.scope(), purpose)?;
 
     if options.dry_run {
         let preview = Preview::Rollback {

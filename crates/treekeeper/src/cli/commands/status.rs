@@ -7,6 +7,7 @@ use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::server::ServerArgs;
 
 /// Show the sync status, health, hosts and lock
@@ -32,6 +33,7 @@ pub struct StatusArgs {
 /// Reads and prints the state of the cluster, the lock and, if a repository is configured, the drift of the
 /// tree.
 pub fn run(global: &Global, options: &StatusArgs) -> Result<Exit, Problem> {
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Status)?;
     let view = View {
         exit_code: options.exit_code,
         full: global.verbose > 0,

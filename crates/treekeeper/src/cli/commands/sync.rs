@@ -11,6 +11,7 @@ use crate::cli::action::ActionArgs;
 use crate::cli::client::{no_secrets_from_a_daemon, show_with};
 use crate::cli::global::Global;
 use crate::cli::hints;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::overrides::{OverrideArgs, TakesOverrides};
 use crate::cli::server::ServerArgs;
@@ -64,6 +65,14 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         reader.add(Scope::Sync, "--revision", revision.as_ref());
         reader.add(Scope::Plan, "--revision", revision.as_ref());
     });
+
+    let purpose = match (options.dry_run, &revision) {
+        (true, None) => Purpose::Plan,
+        (true, Some(_)) => Purpose::PlanOfCommit,
+        (false, None) => Purpose::Sync,
+        (false, Some(_)) => Purpose::Write,
+    };
+    let global = &in_clone::unless_remote(global, server, Clusters::Selected, purpose)?;
 
     if options.dry_run {
         let preview = SyncPreview {

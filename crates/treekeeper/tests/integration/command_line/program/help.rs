@@ -182,7 +182,8 @@ fn help_options_lists_the_global_options() {
               Cluster to use, if the configuration or the daemon has several
 
       -u, --url <GIT_URL>
-              Git repository: an ssh or https URL, or a local path
+              Git repository: an ssh or https URL, or a local path [default: the current clone; only for
+              reading if it has a remote]
 
           --branch <NAME>
               Branch to deploy [default: the remote's HEAD]

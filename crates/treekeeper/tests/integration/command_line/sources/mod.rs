@@ -5,6 +5,7 @@ pub(super) mod bad_files;
 mod branches;
 mod checkouts;
 pub(super) mod ciphertext;
+mod clone_as_repository;
 mod directories;
 pub(super) mod fetches;
 pub(super) mod file_values;

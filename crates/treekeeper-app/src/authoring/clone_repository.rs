@@ -60,8 +60,8 @@ pub struct CloneRepository {
     pub defaults: Overrides,
     /// The cluster's settings with those values.
     settings: Settings,
-    /// The newest commit of the branch.
-    tip: Revision,
+    /// The newest commit of the branch, once it is fetched.
+    tip: Option<Revision>,
 }
 
 impl RecordedCluster {
@@ -97,6 +97,10 @@ impl RecordedCluster {
             state: state.cloned(),
             is_served: false,
         })
+    }
+
+    fn branch(&self) -> Option<&str> {
+        self.state.as_ref()?.branch.as_deref()
     }
 
     fn root_commit(&self) -> Option<&Revision> {
@@ -140,6 +144,31 @@ pub async fn decide(
     access: Access,
     cancel: &CancellationToken,
 ) -> Result<Decision, Problem> {
+    let mut repository = match decide_without_fetch(top, settings, cluster, access)? {
+        Decision::Used(repository) => repository,
+        other => return Ok(other),
+    };
+    match fetch(&repository.settings, cluster.branch(), cancel).await {
+        Ok(tip) => repository.tip = Some(tip),
+        Err(problem) if cancel.is_cancelled() => return Err(problem),
+        Err(problem) => {
+            let url = repository.settings.git_url().unwrap_or_default();
+            return Ok(Decision::Unusable(git::without_user(problem.message(), url)));
+        }
+    }
+    Ok(Decision::Used(repository))
+}
+
+/// Like [`decide`], for a clone that need not have a commit yet.
+///
+/// # Errors
+/// Fails if the command writes and the clone has a remote.
+pub fn decide_without_fetch(
+    top: &Path,
+    settings: &Settings,
+    cluster: &RecordedCluster,
+    access: Access,
+) -> Result<Decision, Problem> {
     let unusable = |reason: &str| Ok(Decision::Unusable(printable(reason).into_owned()));
     let mut defaults = cluster.meaning(settings);
     let layers = settings.with(&defaults).meaning().path;
@@ -159,9 +188,8 @@ pub async fn decide(
     }
 
     // Check that the clone is the cluster's repository.
-    let deployed_branch = cluster.state.as_ref().and_then(|state| state.branch.as_deref());
-    let branch = settings.git_branch().or(deployed_branch);
-    let remote = clone.remote_of(deployed_branch.or(branch));
+    let branch = settings.git_branch().or(cluster.branch());
+    let remote = clone.remote_of(cluster.branch().or(branch));
     let tip = branch.and_then(|branch| clone.tip(branch, remote));
     match cluster.root_commit() {
         Some(root) if !clone.reaches(tip.as_ref(), root) => return Ok(Decision::Unrelated),
@@ -200,20 +228,14 @@ pub async fn decide(
     };
     // A clone without a remote follows the recorded branch as it does with `--url`.
     defaults.branch = remote.and(branch).map(str::to_owned);
-    defaults.url = Some(url.clone());
-
-    let settings = settings.with(&defaults);
-    match fetch(&settings, deployed_branch, cancel).await {
-        Ok(tip) => Ok(Decision::Used(Box::new(CloneRepository {
-            remote: remote.map(str::to_owned),
-            clone,
-            defaults,
-            settings,
-            tip,
-        }))),
-        Err(problem) if cancel.is_cancelled() => Err(problem),
-        Err(problem) => unusable(&git::without_user(problem.message(), &url)),
-    }
+    defaults.url = Some(url);
+    Ok(Decision::Used(Box::new(CloneRepository {
+        remote: remote.map(str::to_owned),
+        settings: settings.with(&defaults),
+        clone,
+        defaults,
+        tip: None,
+    })))
 }
 
 /// Returns whether the clone at `top` could stand in for the repository of a cluster that has not been read.
@@ -277,7 +299,7 @@ impl CloneRepository {
         let branch = self.settings.repository().ok()?.followed_branch();
         if let (Some(remote), Some(branch)) = (&self.remote, branch) {
             // A clone that is behind its remote lacks the newest commit.
-            let pushed = self.clone.commit(self.tip.as_str());
+            let pushed = self.tip.as_ref().and_then(|tip| self.clone.commit(tip.as_str()));
             let pushed = pushed.or_else(|| self.clone.commit(&format!("refs/remotes/{remote}/{branch}")));
             changed.extend(
                 pushed

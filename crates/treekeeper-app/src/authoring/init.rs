@@ -28,15 +28,6 @@ use crate::git::{
 use crate::problem::Problem;
 use crate::progress::{Amount, Progress};
 
-/// The last section of the generated README.
-const NEXT_STEPS: &str = "
-To make a change:
-
-1. Edit a file, and preview the result with `treekeeper plan --worktree`.
-2. Commit and push it.
-3. Run `treekeeper sync`, unless `treekeeper serve` follows the branch.
-";
-
 /// Returns a small subtree to start with.
 pub fn example() -> AdoptedSubtree {
     let name = "example";
@@ -222,8 +213,7 @@ impl Target {
     fn own_files(&self, repository: &Repository) -> (Vec<(String, SharedBytes)>, Vec<String>) {
         let mut own = Vec::new();
         if self.existing.is_none() && !self.has("README.md") {
-            let readme = format!("{}{NEXT_STEPS}", repository.readme);
-            own.push(("README.md".to_owned(), bytes(&readme)));
+            own.push(("README.md".to_owned(), bytes(&repository.readme)));
         }
 
         let mut warnings = Vec::new();

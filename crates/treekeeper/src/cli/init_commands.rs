@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_app::authoring::clone_repository::{Access, Decision, RecordedCluster, decide_without_fetch};
 use treekeeper_app::authoring::init::Target;
-use treekeeper_app::git::top_of_clone;
+use treekeeper_app::git::{UserClone, top_of_clone};
 use treekeeper_app::settings::Settings;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::file_path::spelled;
@@ -45,32 +46,91 @@ impl<'a> Commands<'a> {
     pub fn to_first_sync(
         &self,
         settings: &Settings,
+        cluster: Option<&RecordedCluster>,
         synced_layers: Option<&str>,
         added: Option<&ZnodePath>,
     ) -> Vec<String> {
-        let target = self.target;
-        let absolute = target
-            .directory
-            .canonicalize()
-            .unwrap_or_else(|_| target.directory.clone());
-        let top = top_of_clone(&absolute).unwrap_or(&absolute);
+        let top = self.top();
         let git = if self.directory == Path::new(".") {
             "git".to_owned()
         } else {
             format!("git -C {}", word(self.directory))
         };
+        let subject = format!("Adopt {}", added.map_or("the cluster", ZnodePath::as_str));
+        let mut commands = vec![format!("{git} commit -m {}", word(Path::new(&subject)))];
 
-        let mut sync = self.command("sync");
-        let configured = settings.git_url().filter(|_| self.global.url.is_none());
-        if configured.is_none() {
-            sync.push_str(&format!(" --url {}", word(top)));
+        let sync = self.command("sync");
+        let layers = self.layer_options(settings, synced_layers);
+        if let Some(url) = self.configured_url(settings) {
+            commands.extend(push_target(&top, url).map(|remote| format!("{git} push {remote} HEAD")));
+            commands.push(sync + &layers);
+            return commands;
         }
 
-        let layers = target
+        let decision = cluster.map(|cluster| decide_without_fetch(&top, settings, cluster, Access::Write));
+        let is_in_clone = std::env::current_dir().is_ok_and(|here| top_of_clone(&here) == Some(&top));
+        commands.push(match decision {
+            Some(Ok(Decision::Used(_))) if is_in_clone => sync + &layers,
+            Some(Ok(Decision::Used(_))) => format!("(cd {} && {sync}{layers})", word(self.directory)),
+            _ => format!("{sync} --url {}{layers}", word(&top)),
+        });
+        commands
+    }
+
+    /// Returns the last section of the generated README, whose commands are run in its directory.
+    pub fn readme_steps(&self, settings: &Settings, synced_layers: Option<&str>) -> String {
+        let top = self.top();
+        let clone = top_of_clone(&top).and_then(|top| UserClone::open(top).ok());
+        let remote = clone.and_then(|clone| clone.url_of(clone.remote_of(None)?).ok());
+        let (commit, url) = match (self.configured_url(settings), remote) {
+            (Some(url), _) if push_target(&top, url).is_some() => ("Commit and push it.", String::new()),
+            (None, Some(remote)) => ("Commit and push it.", format!(" --url {}", public_url(&remote))),
+            _ => ("Commit it.", String::new()),
+        };
+        format!(
+            "\nTo make a change:\n\n\
+             1. Edit a file, and preview the result with `{} --worktree`.\n\
+             2. {commit}\n\
+             3. Run `{}{url}{}`, unless `treekeeper serve` follows the branch.\n",
+            self.command("plan"),
+            self.command("sync"),
+            self.layer_options(settings, synced_layers),
+        )
+    }
+
+    /// Returns the URL that the next command finds in the configuration.
+    fn configured_url<'s>(&self, settings: &'s Settings) -> Option<&'s str> {
+        if self.global.url.is_some() {
+            return None;
+        }
+        settings.git_url()
+    }
+
+    /// Returns the absolute path of the files' directory, which need not exist yet.
+    fn absolute(&self) -> PathBuf {
+        let directory = &self.target.directory;
+        let absolute = directory
+            .canonicalize()
+            .or_else(|_| std::path::absolute(directory));
+        absolute.unwrap_or_else(|_| directory.clone())
+    }
+
+    /// Returns the top of the clone that the files are in, or will be in.
+    fn top(&self) -> PathBuf {
+        let absolute = self.absolute();
+        top_of_clone(&absolute).unwrap_or(&absolute).to_owned()
+    }
+
+    /// Returns the `--path` options of a sync of the new files, unless the configuration has those layers.
+    fn layer_options(&self, settings: &Settings, synced_layers: Option<&str>) -> String {
+        let absolute = self.absolute();
+        let top = self.top();
+        let layers = self
+            .target
             .existing
             .as_ref()
             .map_or(std::slice::from_ref(&absolute), |existing| &existing.layers);
-        let below = |layer: &PathBuf| match layer.strip_prefix(top) {
+        let below = |layer: &PathBuf| match layer.strip_prefix(&top) {
             Ok(below) if !below.as_os_str().is_empty() => below.to_string_lossy().into_owned(),
             _ => ".".to_owned(),
         };
@@ -81,17 +141,10 @@ impl<'a> Commands<'a> {
         let layers = known
             .find(|known| known.contains(&below(&absolute)))
             .unwrap_or_else(|| layers.iter().map(below).collect());
-        if layers.join(":") != configured_layers || !self.global.path.is_empty() {
-            sync += &path_options(&layers);
+        if layers.join(":") == configured_layers && self.global.path.is_empty() {
+            return String::new();
         }
-
-        let subject = format!("Adopt {}", added.map_or("the cluster", ZnodePath::as_str));
-        let mut commands = vec![format!("{git} commit -m {}", word(Path::new(&subject)))];
-        if let Some(remote) = configured.and_then(|url| push_target(top, url)) {
-            commands.push(format!("{git} push {remote} HEAD"));
-        }
-        commands.push(sync);
-        commands
+        path_options(&layers)
     }
 
     /// Returns the command that adopts a subtree.
@@ -173,15 +226,17 @@ fn push_target(top: &Path, url: &str) -> Option<String> {
     {
         return None;
     }
+    Some(public_url(url))
+}
 
-    // An HTTP address can hold a token, before its host or in its query.
-    let public = match url.split_once("://") {
-        Some((scheme @ ("http" | "https"), rest)) => {
-            format!("{scheme}://{}", rest.rsplit('@').next()?.split('?').next()?)
-        }
-        _ => url.to_owned(),
+/// Returns a URL as a shell word, without the token that an HTTP address can hold before its host or in its query.
+fn public_url(url: &str) -> String {
+    let Some((scheme @ ("http" | "https"), rest)) = url.split_once("://") else {
+        return word(Path::new(url));
     };
-    Some(word(Path::new(&public)))
+    let place = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
+    let place = place.split_once('?').map_or(place, |(place, _)| place);
+    word(Path::new(&format!("{scheme}://{place}")))
 }
 
 /// Quotes a path as one shell word.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_app::Problem;
+use treekeeper_app::authoring::clone_repository::RecordedCluster;
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
 use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
@@ -95,14 +96,23 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     let mut places = Vec::new();
     if has_files {
         warnings = adoption_warnings(&settings, &target, &mut found);
-        let repository = repository(&found.roots, &target.destination);
+        let mut repository = repository(&found.roots, &target.destination);
+        repository.readme += &commands.readme_steps(&settings, synced_layers.as_deref());
         places.clone_from(&repository.places);
         let unencrypted = target.encryption_warnings(&repository);
         warnings.extend(write(global, Arc::clone(&target), repository, &found.roots)?);
         if !unencrypted.is_empty() {
             next.push("# first encrypt the new files, as the warnings say".to_owned());
         }
-        next.extend(commands.to_first_sync(&settings, synced_layers.as_deref(), added.as_ref()));
+        // The files are written, so a cluster that cannot be read now only makes the sync name its repository.
+        let cluster = block_on(async |cancel| RecordedCluster::read(&settings, &cancel).await);
+        let cluster = cluster.ok().flatten();
+        next.extend(commands.to_first_sync(
+            &settings,
+            cluster.as_ref(),
+            synced_layers.as_deref(),
+            added.as_ref(),
+        ));
         warnings.extend(unencrypted);
     } else if !global.quiet {
         say::say("Nothing was adopted, and no file was written.");

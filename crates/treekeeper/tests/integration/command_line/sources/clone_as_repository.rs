@@ -340,3 +340,31 @@ fn clusters_of_stages_share_the_remote_of_the_clone() {
         .run_raw("git clone -q $ORIGIN clone; cd clone; tk fleet; tk plan --cluster dev-1; tk plan --fleet");
     assert_eq!(text.matches("[0]").count(), 3, "{text}");
 }
+
+#[test]
+fn commands_that_init_prints_and_writes_work_as_they_stand() {
+    let with_remote = "git init -q --bare -b main shared; git clone -q shared app 2> /dev/null; cd app";
+    for (before, directory) in [
+        ("true", "zk"),
+        ("mkdir zk; cd zk", "."),
+        ("git init -q -b main app; cd app", "zk"),
+        (with_remote, "zk"),
+    ] {
+        // Only a flag names the cluster.
+        let laptop = Laptop::running(Fixture::new(), Treekeeper::offline());
+        let connect = laptop.fixture.connect();
+        laptop.run(&format!(
+            "{before}; treekeeper init -z {connect} --yes {directory} > ~/printed
+             grep -E '^  (git|treekeeper|\\(cd) ' ~/printed > ~/commands; . ~/commands
+             cd {directory}; sed -i s/Hello/Hi/ $(git grep -l Hello)
+             step() {{ grep \"^$1\" README.md | cut -d '`' -f 2; }}
+             $(step 1) | grep Hi; git commit -qam Greet
+             if step 2 | grep -q push; then git push -q origin HEAD; fi
+             $(step 3)"
+        ));
+
+        assert!(laptop.fixture.tree("/example").contains("Hi"), "{before}");
+        let printed = laptop.run("cat commands");
+        assert_eq!(printed.contains("--url"), before == with_remote, "{printed}");
+    }
+}

@@ -16,6 +16,7 @@ use treekeeper_sync::solr;
 use super::schemas;
 use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
 use crate::files::file_error::FileError;
+use crate::files::first_mounts;
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 
@@ -98,6 +99,9 @@ impl TreeFiles {
         let files = match git::read_committed(directory, &limits, &self.committed) {
             // A repository of mounts alone has no tree files.
             Err(GitError::NoTreeFiles { .. }) if has_mounts => Vec::new(),
+            Err(error @ GitError::NoTreeFiles { .. }) => {
+                return Err(first_mounts::for_directory(error.into(), directory));
+            }
             files => files?,
         };
         let names = git::unread_files(directory)?;

@@ -10,6 +10,7 @@ use treekeeper_sources::treefile::named_files;
 
 use crate::engine;
 use crate::files::file_error::FileError;
+use crate::files::first_mounts;
 use crate::git::{self, SETTINGS_FILE, Snapshot};
 use crate::problem::Problem;
 use crate::settings::Settings;
@@ -37,14 +38,15 @@ impl Worktree {
 
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if !has_files(&settings.meaning().path, &absolute) {
-            return Err(Problem::error(format!(
+            let problem = Problem::error(format!(
                 "{} has no {SETTINGS_FILE} and no tree files",
                 shown(&layers[0])
             ))
             .with_code(Code::CONFIGURATION)
             .with_hint(
                 "run the command in a clone of the repository, or create a repository with `treekeeper init`",
-            ));
+            );
+            return Err(first_mounts::for_directory(problem, &layers[0]));
         }
 
         let snapshot = Snapshot::of(top)

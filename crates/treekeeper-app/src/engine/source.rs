@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_core::controller::Mirrored;
 use treekeeper_core::status::GitFailure;
+use treekeeper_model::file_path::spelled;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
 use treekeeper_sources::treefile::{Diagnostic, SourceFile, named_files};
@@ -171,6 +172,22 @@ impl RepositorySource {
     /// Fails if the mirror cannot be opened.
     pub fn other_tree_directories(&mut self, revision: &Revision) -> Result<Vec<String>, Failure> {
         Ok(self.mirror()?.other_tree_directories(revision))
+    }
+
+    /// Returns the paths of all files below the lowest layer of a fetched commit, relative to that layer.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be opened.
+    pub fn files_of_first_layer(&mut self, revision: &Revision) -> Result<Vec<String>, Failure> {
+        let layer = spelled(self.options.path.split(':').next().unwrap_or_default());
+        let files = self.mirror()?.file_names(revision);
+        if layer == "." {
+            return Ok(files);
+        }
+        let below = files
+            .iter()
+            .filter_map(|file| file.strip_prefix(&layer)?.strip_prefix('/'));
+        Ok(below.map(str::to_owned).collect())
     }
 
     /// Returns the tip of the branch at the last fetch.

@@ -2,6 +2,7 @@
 
 pub mod changed_files;
 pub mod file_error;
+pub mod first_mounts;
 pub mod private_file;
 pub mod source_file;
 pub(super) mod text_file;

@@ -405,8 +405,8 @@ impl GitError {
                 "set the directory of the tree files with --path".to_owned()
             }
             GitError::NoTreeFiles { .. } => {
-                "pass the directory that contains the tree files; file names must end in .zk or .zkx \
-                 (lowercase)"
+                "pass a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml \
+                 that mounts ordinary files"
                     .to_owned()
             }
             GitError::NotAFile {

@@ -22,6 +22,7 @@ use super::query::SyncPreview;
 use crate::actor::actor;
 use crate::deploy::sync;
 use crate::engine::{EditedFiles, RepositorySource, run_against};
+use crate::files::first_mounts;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
 use crate::problem::Problem;
@@ -116,6 +117,11 @@ impl ClusterService {
                 "every znode counts as new, because the base lacks this path; it has files in {}",
                 printable(&listed(&moved_from, NAMED_MAX))
             ));
+        }
+        if let Outcome::Failed(failure) = &mut receipt.outcome
+            && failure.code == Some(Code::NO_TREE_FILES)
+        {
+            first_mounts::suggest(failure, &source.files_of_first_layer(&head)?);
         }
         commits.rename(&mut receipt);
         receipt.requested.overrides = preview.overrides.clone();

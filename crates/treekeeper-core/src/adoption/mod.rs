@@ -6,6 +6,7 @@
 mod applications;
 mod existing;
 mod file_names;
+mod first_mounts;
 mod formats;
 mod key_values;
 mod repository;
@@ -17,6 +18,7 @@ mod uptake;
 
 pub use applications::System;
 pub use existing::{DirectoryContents, mount_existing};
+pub use first_mounts::first_mounts;
 pub use formats::{EXCLUDED_MAX, FormatRule};
 pub use repository::{ATTRIBUTES, Destination, Repository, repository};
 pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret, unsearched_files};

@@ -81,8 +81,8 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
         }
         Fix::NameCommit => "pass a commit: `treekeeper blame PATH --revision REV`",
         Fix::CorrectTreeDirectory => {
-            "pass the directory that contains the tree files with `--path`; tree file names must end in \
-             lowercase `.zk` or `.zkx`"
+            "pass `--path` with a directory that has tree files (*.zk or *.zkx, in lowercase), or a \
+             treekeeper.toml that mounts ordinary files"
         }
         Fix::ConfigureDecryption => {
             "nothing was written; check that the file is encrypted for this machine's key, and check \

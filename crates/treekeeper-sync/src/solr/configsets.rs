@@ -12,7 +12,7 @@ use super::layout::CONFIG_FILE;
 use crate::plan::{Change, Plan};
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.
-pub(super) const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];
+pub const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];
 
 /// A configset that a plan changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

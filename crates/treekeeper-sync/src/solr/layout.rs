@@ -13,6 +13,8 @@ pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.
 
 /// The file that every configset has at its top.
 pub const CONFIG_FILE: &str = "solrconfig.xml";
+/// The directory in which many repositories keep the files of a configset.
+pub const CONF: &str = "conf";
 
 /// The warning for a [`CONFIG_FILE`] in a subdirectory.
 pub(super) const MISPLACED: &str = "is not at the top of its configset, so Solr does not read it: mount the \

@@ -7,11 +7,8 @@ use treekeeper_model::{Mount, printable};
 use treekeeper_sources::treefile::SourceFile;
 
 use super::documents::is_schema;
-use super::layout::configset_of;
+use super::layout::{CONF, configset_of};
 use crate::plan::Plan;
-
-/// The directory in which many repositories keep the files of a configset.
-const CONF: &str = "conf";
 
 /// Returns a warning for each schema that the plan writes outside a configset, and for each `modified` one that no
 /// mount covers; safe to print.

@@ -40,7 +40,9 @@ pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
 pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
 pub use cloud::{Collection, SolrCloud};
-pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, is_essential, named};
+pub use configsets::{
+    BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, SCHEMA_FILES, is_essential, named,
+};
 pub use create::{CreateFault, check_nodes, create, try_handlers};
 pub use declared::{CORES_MAX, DeclaredCollection};
 pub use error::{SolrError, SolrErrorKind, SolrMessage};

@@ -167,6 +167,10 @@ pub fn warnings(messages: &[String]) {
 pub fn hint(hint: impl Into<Phrase>) {
     let hint = &hints::text(&hint.into());
     log("INFO", None, &format!("hint: {hint}"), || {
-        write_folded(&format!("{DIM}hint:{DIM:#} {hint}"), "hint: ".len());
+        // Further lines are the text of a file, which must not be wrapped.
+        let mut lines = hint.lines();
+        let sentence = lines.next().unwrap_or_default();
+        write_folded(&format!("{DIM}hint:{DIM:#} {sentence}"), "hint: ".len());
+        lines.for_each(write);
     });
 }

@@ -304,6 +304,15 @@ fn failed(title: &str, failure: &Failure, reader: &Invocation, out: &mut String)
 
 /// Writes a hint. Its commands are whole, or left out if they do not fit.
 fn hint(phrase: &Phrase, reader: &Invocation, out: &mut String) {
+    // A hint may end with the text of a repository file.
+    if let Some((sentence, file)) = phrase.split_once("\n\n") {
+        hint(&sentence.to_owned().into(), reader, out);
+        let mut fence = BoundedText::default();
+        file.lines().for_each(|line| fence.push(line));
+        out.push('\n');
+        return fence.end("toml", "`treekeeper validate`", out);
+    }
+
     // The paths and addresses of a CI job are of no use to a reviewer.
     let phrase = reader.within(&[Scope::Cluster]).complete(phrase);
     let text = if phrase.len() <= HINT_BYTES_MAX {

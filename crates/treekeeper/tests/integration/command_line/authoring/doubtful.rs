@@ -68,12 +68,12 @@ fn a_directory_without_tree_files_is_an_error() {
     let said = |treekeeper: &Treekeeper| treekeeper.run(&["validate", "trees"]).expect(1).stderr;
     assert_snapshot!(said(&treekeeper), @"
     error[TK1210]: no tree files in trees
-    hint: pass the directory that contains the tree files; file names must end in .zk or .zkx (lowercase)
+    hint: pass a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     ");
     treekeeper.file("trees/Overlay.ZKX", "/a\n");
     assert_snapshot!(said(&treekeeper), @"
     error[TK1210]: no tree files in trees: Overlay.ZKX is not read
-    hint: pass the directory that contains the tree files; file names must end in .zk or .zkx (lowercase)
+    hint: pass a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     ");
     treekeeper.file("trees/a.zk", "/a\n");
     let output = treekeeper.run(&["validate", "trees"]).expect(0);
@@ -88,11 +88,11 @@ fn sync_without_tree_files_fails() {
     INFO VCS Version: <empty>
     INFO ZK Version: initial
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
-    hint: pass the directory that contains the tree files with `--path`; tree file names must end in lowercase `.zk` or `.zkx`
+    hint: pass `--path` with a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     ");
     assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
-    hint: pass the directory that contains the tree files with `--path`; tree file names must end in lowercase `.zk` or `.zkx`
+    hint: pass `--path` with a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     hint: push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     ");
     // Where an earlier commit had some, they were lost.

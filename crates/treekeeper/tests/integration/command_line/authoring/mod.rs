@@ -5,6 +5,7 @@ pub(super) mod committed_files;
 pub(super) mod doubtful;
 pub(super) mod exported_files;
 pub(super) mod exports;
+mod first_mounts;
 pub(super) mod fmt;
 pub(super) mod init;
 mod init_add;

@@ -153,7 +153,7 @@ fn dev_server_does_not_start_when_the_import_fails() {
     assert_snapshot!(import("nowhere"), @"error[TK1209]: cannot stat nowhere: No such file or directory (os error 2)");
     assert_snapshot!(import(&offline.home().display().to_string()), @"
     error[TK1210]: no tree files in HOME
-    hint: pass the directory that contains the tree files; file names must end in .zk or .zkx (lowercase)
+    hint: pass a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     ");
     let wrong = trees(&offline, &[("a.zk", "/a\n  n = open()\n"), ("b.zk", "/a\n")]);
     assert_snapshot!(import(&wrong), @"

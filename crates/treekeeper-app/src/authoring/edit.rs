@@ -1,5 +1,6 @@
 //! Manual edits of the live tree: `import`, `set` and `ln`, through the planner, the lock and the fence.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::znode_path::znode_path;
@@ -8,10 +9,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::{MASK, SecretNames, looks_secret};
-use treekeeper_model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
+use treekeeper_model::{Overlay, RESERVED_ROOTS, RootScope, Text, Value, ZnodePath, printable, quoted};
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
-use treekeeper_sources::treefile::{self, Diagnostic, SourceFile};
+use treekeeper_sources::treefile::{self, Diagnostic, FileTree, SourceFile};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_sync::plan::Trim;
 
@@ -34,12 +35,25 @@ pub fn import_place(at: &str) -> Result<ZnodePath, Problem> {
     }
 }
 
+/// The tree that a file defines for an import.
+#[derive(Debug)]
+pub struct ImportedTree {
+    pub graft: Graft,
+    /// The reserved top-level znodes of the file, which are left out.
+    pub skipped: BTreeSet<String>,
+}
+
 /// Returns the desired tree that a file defines below `base`.
 ///
 /// # Errors
 /// Returns all diagnostics of the file, in order.
-pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<Graft, Vec<Diagnostic>> {
-    let (tree, diagnostics) = treefile::parse_with(Arc::new(source), &rules.parse_limits, &rules.files);
+pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<ImportedTree, Vec<Diagnostic>> {
+    let (mut tree, diagnostics) = treefile::parse_with(Arc::new(source), &rules.parse_limits, &rules.files);
+    let skipped = if base.is_root() {
+        skip_reserved(&mut tree)
+    } else {
+        BTreeSet::new()
+    };
     let merged = merge_at(vec![tree], Overlay::Merge, &rules.layer_limits, base);
     let mut graft = match merged {
         Ok(graft) if diagnostics.is_empty() => graft,
@@ -49,7 +63,25 @@ pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<Graf
     for scope in Arc::make_mut(&mut graft.desired.roots).values_mut() {
         *scope = RootScope::Trim;
     }
-    Ok(graft)
+    Ok(ImportedTree { graft, skipped })
+}
+
+/// Removes the reserved top-level znodes that an export of a whole cluster has, and returns their paths. A file
+/// without other znodes is left as it is, and so is refused.
+fn skip_reserved(tree: &mut FileTree) -> BTreeSet<String> {
+    let mut skipped = BTreeSet::new();
+    let mut kept = Vec::new();
+    for &child in &tree.nodes[0].children {
+        match tree.nodes[child as usize].parts().next() {
+            Some(top) if RESERVED_ROOTS.contains(&top) => drop(skipped.insert(format!("/{top}"))),
+            _ => kept.push(child),
+        }
+    }
+    if kept.is_empty() {
+        return BTreeSet::new();
+    }
+    tree.nodes[0].children = kept;
+    skipped
 }
 
 /// A request for one import.

@@ -322,8 +322,8 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
         say::hint(phrase!(
-            "a tree file cannot define {}: remove those lines, or export one top-level znode at a time, for \
-             example with `treekeeper export /crm`",
+            "`import` skips {}, and a sync refuses them: for a repository, remove those lines, or export \
+             one top-level znode, as with `treekeeper export /crm`",
             reserved.join(", ")
         ));
     }

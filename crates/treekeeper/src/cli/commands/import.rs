@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_app::Problem;
-use treekeeper_app::authoring::edit::{ImportRequest, graft, import, import_place};
+use treekeeper_app::authoring::edit::{ImportRequest, ImportedTree, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
 use treekeeper_app::service::ClusterService;
 use treekeeper_core::outcome::exit::Exit;
@@ -17,7 +17,8 @@ use crate::cli::{reply, say};
 
 /// Load one tree file into the cluster, without git
 ///
-/// The properties in the file replace all existing properties of each imported znode.
+/// The properties in the file replace all existing properties of each imported znode. Reserved top-level
+/// znodes, such as /hosts in the export of a whole cluster, are skipped.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
     /// Tree file, or - for standard input
@@ -48,8 +49,8 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
     // Load the value files that the tree file references, and build the graft: the desired tree that the file
     // defines below `base`.
     let rules = rules_for(&source, settings.rules(), &settings.read_limits())?;
-    let graft = match graft(source, &base, &rules) {
-        Ok(graft) => graft,
+    let ImportedTree { graft, skipped } = match graft(source, &base, &rules) {
+        Ok(tree) => tree,
         Err(found) => {
             let secrets = settings.secret_names();
             say::lines(&diagnostics::lines(&found, secrets, NOTHING_WRITTEN));
@@ -59,6 +60,11 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
             return Ok(Exit::Error);
         }
     };
+
+    if !skipped.is_empty() {
+        let skipped = Vec::from_iter(skipped).join(", ");
+        say::warning(&format!("reserved top-level znodes are not imported: {skipped}"));
+    }
 
     let request = ImportRequest {
         base,

@@ -172,3 +172,33 @@ fn tree_and_export_continue_past_unreadable_znodes() {
     hint: grant the permission to treekeeper's identity, or configure an authorized identity in [auth]
     ");
 }
+
+#[test]
+fn import_skips_the_reserved_znodes_of_a_plain_export() {
+    let source = Fixture::synced(&[("shop.zk", "/shop\n  workers = 4\n")]);
+    let target = Fixture::new();
+    let text = source.treekeeper.stdout(&["export", "--all"]);
+    let file = target.treekeeper.file("all.zk", &text);
+    let file = file.to_str().unwrap();
+
+    let said = target.said(&["import", file]);
+    let warning = said.lines().next().unwrap();
+    assert!(
+        warning.contains("not imported: ") && warning.contains("/hosts, /treekeeper"),
+        "{said}"
+    );
+    assert_eq!(target.tree("/shop"), source.tree("/shop"));
+    assert!(target.session().children("/").iter().all(|name| name != "hosts"));
+    target.treekeeper.run(&["validate", file]).expect(1);
+
+    // Below another znode, the names are ordinary ones.
+    target.said(&["import", file, "--at", "/shop"]);
+    assert!(target.tree("/shop/hosts").contains("version"));
+
+    let only = target.treekeeper.file("hosts.zk", "/hosts\n  version = 1\n");
+    assert!(
+        target
+            .refusal(&["import", only.to_str().unwrap()], 1)
+            .contains("/hosts is reserved")
+    );
+}

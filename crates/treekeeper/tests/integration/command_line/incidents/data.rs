@@ -356,8 +356,8 @@ fn tree_and_resolve_support_json_output() {
 fn export_prints_a_hint_when_it_includes_reserved_znodes() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/agent-locks", b"");
-    let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove those lines, or \
-     export one top-level znode at a time, for example with `treekeeper export /crm`\n";
+    let hint = "hint: `import` skips /ZktoolsLocks, /agent-locks, /hosts, and a sync refuses them: for a \
+     repository, remove those lines, or export one top-level znode, as with `treekeeper export /crm`\n";
     assert_eq!(fixture.said(&["export"]), hint);
     assert_eq!(fixture.said(&["export", "--output", "all.zk"]), hint);
     assert_eq!(fixture.said(&["export", "-q"]), "");

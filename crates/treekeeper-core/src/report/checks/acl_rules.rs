@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::acl::{Acl, Identity, letters};
 use treekeeper_model::acl_rules::{ANYONE, SELF};
-use treekeeper_model::{Subtrees, ZnodePath, printable_json};
+use treekeeper_model::{NAMED_MAX, Subtrees, ZnodePath, listed, printable, printable_json};
 use treekeeper_sync::plan::acls::FoundAcl;
 
 /// ACL rules that reproduce the current ACLs of a subtree.
@@ -97,6 +97,22 @@ impl ExportedRules {
         }
         let covered = found.iter().filter(|(path, _)| exceptions.covers(path));
         ExportedRules::of(covered.map(|(path, acl)| (path.clone(), acl.clone())), session)
+    }
+
+    /// Names the subtrees of [`ExportedRules::of_exceptions`], as the start of a warning; safe to print.
+    pub fn differences(&self) -> Option<String> {
+        let globs = self
+            .rules
+            .iter()
+            .flat_map(|rule| &rule.paths)
+            .chain(&self.left_out);
+        let paths = Vec::from_iter(globs.map(|glob| printable(glob.trim_end_matches("/**"))));
+        (!paths.is_empty()).then(|| {
+            format!(
+                "the ACL of {} differs from the parent's ACL",
+                listed(&paths, NAMED_MAX)
+            )
+        })
     }
 
     /// Adds a principal that is named after its identity, and returns the name.

@@ -33,7 +33,7 @@ use crate::cli::flags::choice;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};
-use crate::cli::{reply, say};
+use crate::cli::{hints, reply, say};
 
 /// The maximum number of omitted znodes that are listed; more would scroll the first out of view.
 const LEFT_OUT_SHOWN_MAX: usize = 100;
@@ -52,6 +52,9 @@ After you commit an export, the plan is empty.";
 const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "output", "snapshot"];
 
 /// Write a live subtree to files
+///
+/// A tree file holds properties, so importing it rewrites JSON: the key order and the spacing can change. With
+/// `--layout files`, the data of a subtree are copied unchanged. Neither form has ACLs; --acl exports those.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExportArgs {
@@ -145,16 +148,22 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     Ok(if is_complete { Exit::Done } else { Exit::Error })
 }
 
-/// Reads the subtree whose data are exported, and warns of decrypted data and of applications' state in it.
+/// Reads the subtree whose data are exported, and warns of its ACLs, decrypted data and applications' state.
 fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<Subtree, Problem> {
-    let (subtree, survey) = block_on(on_session(connection, async |session| {
+    let (subtree, acls, survey) = block_on(on_session(connection, async |session| {
         let subtree = Subtree::read(session, path).await?;
+        let acls = subtree.acl_exceptions(session).await?;
         // A client that may not list the root still gets the evidence of the subtree itself.
-        Ok((
-            subtree,
-            recognized_applications(session, path).await.unwrap_or_default(),
-        ))
+        let survey = recognized_applications(session, path).await.unwrap_or_default();
+        Ok((subtree, acls, survey))
     }))?;
+    if let Some(differences) = acls.differences() {
+        say::warning(&hints::text(&phrase!(
+            "{}, which a copy would get instead; `treekeeper export --acl {}` writes the ACLs as rules",
+            differences,
+            path.as_str()
+        )));
+    }
     let notes = subtree.application_notes(survey, rules);
     warn_of_state(&notes.state);
     for warning in &notes.ignored_writes {

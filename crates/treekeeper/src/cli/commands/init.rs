@@ -16,9 +16,8 @@ use treekeeper_core::adoption::{
     AdoptedSubtree, Repository, Skipped, System, mount_existing, repository, unsearched_files,
 };
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::znode_path::znode_path;
-use treekeeper_model::{NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, printable};
+use treekeeper_model::{RESERVED_ROOTS, ZnodePath, counted, printable};
 use treekeeper_sync::solr::is_essential;
 
 use crate::cli::global::Global;
@@ -196,7 +195,9 @@ fn adoption_warnings(settings: &Settings, target: &Target, found: &mut ClusterSc
         warnings.extend(root.ignored_writes());
         warnings.extend(unsearched_files(&root.path, &root.files));
     }
-    warnings.extend(own_acls(&found.acl_rules()));
+    warnings.extend(found.acl_rules().differences().map(|differences| {
+        format!("{differences}; without an [[acl.rule]], a deleted znode is re-created with the parent's ACL")
+    }));
     warnings
 }
 
@@ -213,25 +214,6 @@ fn write(
             updates.while_blocking(write).await
         })
         .await
-    })
-}
-
-/// Warns of the ACLs that only these rules would keep.
-fn own_acls(exported: &ExportedRules) -> Option<String> {
-    let globs = exported
-        .rules
-        .iter()
-        .flat_map(|rule| &rule.paths)
-        .chain(&exported.left_out);
-    let paths: Vec<_> = globs
-        .map(|glob| printable(glob.trim_end_matches("/**")))
-        .collect();
-    (!paths.is_empty()).then(|| {
-        format!(
-            "the ACL of {} differs from the parent's ACL; without an [[acl.rule]], a deleted znode is \
-             re-created with the parent's ACL",
-            listed(&paths, NAMED_MAX)
-        )
     })
 }
 

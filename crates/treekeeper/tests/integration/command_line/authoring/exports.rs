@@ -202,3 +202,31 @@ fn import_skips_the_reserved_znodes_of_a_plain_export() {
             .contains("/hosts is reserved")
     );
 }
+
+#[test]
+fn export_warns_of_the_acls_that_a_copy_would_lose() {
+    let fixture = Fixture::synced(&[("shop.zk", "/shop\n  /signing\n    /old\n  /open\n")]);
+    let read_only = [Acl::new(
+        Permissions::READ | Permissions::ADMIN,
+        "world",
+        "anyone",
+    )];
+    let restrict = |path| wait(fixture.session().client().set_acl(path, &read_only, -1)).unwrap();
+    restrict("/shop/signing");
+    restrict("/shop/signing/old");
+    restrict("/hosts");
+
+    assert_snapshot!(fixture.said(&["export", "/shop"]), @"warning: the ACL of /shop/signing differs from the parent's ACL, which a copy would get instead; `treekeeper export --acl /shop` writes the ACLs as rules");
+    for command in [
+        "export -q",
+        "export /shop/signing",
+        "export /shop --layout files copy",
+    ] {
+        let said = fixture.run(command).expect(0).stderr;
+        assert!(
+            said.contains("the ACL of /shop/signing differs"),
+            "{command}: {said}"
+        );
+    }
+    assert_eq!(fixture.said(&["export", "/shop/open"]), "");
+}

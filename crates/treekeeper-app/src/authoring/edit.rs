@@ -254,12 +254,17 @@ pub fn setting(text: &str, secret_names: &SecretNames) -> Result<PropertyAssignm
         quoted(text)
     };
 
+    // In zkCli, the argument is the znode's data.
+    let malformed = |fault: &str| {
+        Problem::usage(format!("{shown} {fault}"))
+            .with_hint("to replace the znode's data, pipe it to `treekeeper set PATH --raw -`")
+    };
     let Some((key, source)) = text.split_once('=') else {
-        return Err(Problem::usage(format!("{shown} is not of the form KEY=EXPR")));
+        return Err(malformed("is not of the form KEY=EXPR"));
     };
     let key = key.trim();
     if key.is_empty() || key.contains(char::is_whitespace) {
-        return Err(Problem::usage(format!("{shown} has no key before the =")));
+        return Err(malformed("has no key before the ="));
     }
 
     let value = expression::evaluate(source.trim()).and_then(|value| value.to_property_value(key));

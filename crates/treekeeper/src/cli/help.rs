@@ -7,6 +7,7 @@ use clap::{Args, Command, CommandFactory, FromArgMatches};
 use super::arguments::Arguments;
 use super::commands::GROUPS;
 use super::global::Global;
+use super::zkcli;
 
 /// The last line of each command's help.
 const ELSEWHERE: &str = "For global options, such as --zookeeper and --url: treekeeper help options";
@@ -56,7 +57,8 @@ pub fn read() -> Result<Arguments, clap::Error> {
     // Only help and usage errors need the customized texts, which take long to assemble.
     let matches = Arguments::command()
         .try_get_matches_from(&line)
-        .or_else(|_| program().try_get_matches_from(&line))?;
+        .or_else(|_| program().try_get_matches_from(&line))
+        .map_err(|error| zkcli::answer(&line).unwrap_or(error))?;
     Arguments::from_arg_matches(&matches)
 }
 

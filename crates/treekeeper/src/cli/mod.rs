@@ -46,6 +46,7 @@ mod terminal;
 #[cfg(all(test, feature = "agent", feature = "serve"))]
 mod tests;
 mod wait;
+mod zkcli;
 
 use std::process::ExitCode;
 

@@ -97,8 +97,14 @@ fn set_rejects_reserved_znodes_and_invalid_input() {
     assert_snapshot!(fixture.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and cannot be edited");
     assert_snapshot!(fixture.refusal(&["set", "/ZktoolsLocks", "x=1"], 3), @"refused[TK1010]: /ZktoolsLocks is reserved and cannot be edited");
     assert_snapshot!(fixture.refusal(&["set", "/nowhere", "x=1"], 1), @"error[TK1106]: there is no znode /nowhere");
-    assert_snapshot!(fixture.refusal(&["set", "/app", "x"], 64), @r#"error: "x" is not of the form KEY=EXPR"#);
-    assert_snapshot!(fixture.refusal(&["set", "/app", "=1"], 64), @r#"error: "=1" has no key before the ="#);
+    assert_snapshot!(fixture.refusal(&["set", "/app", "x"], 64), @r#"
+    error: "x" is not of the form KEY=EXPR
+    hint: to replace the znode's data, pipe it to `treekeeper set PATH --raw -`
+    "#);
+    assert_snapshot!(fixture.refusal(&["set", "/app", "=1"], 64), @r#"
+    error: "=1" has no key before the =
+    hint: to replace the znode's data, pipe it to `treekeeper set PATH --raw -`
+    "#);
     assert_snapshot!(fixture.refusal(&["set", "/app"], 64), @r"
     error: the following required arguments were not provided:
       <KEY=EXPR>...

@@ -338,3 +338,39 @@ fn systemd_units_use_valid_commands() {
     }
     assert_eq!(commands, 3);
 }
+
+#[test]
+fn commands_of_zkcli_get_one_line_with_the_alternative() {
+    let treekeeper = Treekeeper::offline();
+    let said = |words: &str| {
+        treekeeper
+            .run(&Vec::from_iter(words.split(' ')))
+            .expect(64)
+            .stderr
+    };
+    let commands = [
+        "create",
+        "delete",
+        "deleteall",
+        "rm",
+        "rmr",
+        "stat",
+        "getAcl",
+        "setAcl",
+    ];
+    assert_snapshot!(commands.map(|name| said(&format!("{name} /shop"))).concat(), @"
+    error: `create` is not a command of treekeeper: add the znode to a file, commit and sync; without git, use `treekeeper import`
+    error: `delete` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
+    error: `deleteall` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
+    error: `rm` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
+    error: `rmr` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
+    error: `stat` is not a command of treekeeper: use zkCli for a znode's stat; `treekeeper blame PATH` shows its file and commit
+    error: `getAcl` is not a command of treekeeper: use `treekeeper export --acl PATH`, or zkCli
+    error: `setAcl` is not a command of treekeeper: add an [[acl.rule]] to treekeeper.toml, commit and sync, or use zkCli
+    ");
+
+    assert_eq!(said("-z zk:2181 rm -r /shop"), said("rm /shop"));
+    assert!(said("rm /shop --json").contains("remove the znode"));
+    // The word is another command's argument here.
+    assert!(!said("lock delete").contains("zkCli"));
+}

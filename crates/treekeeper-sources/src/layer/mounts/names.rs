@@ -7,13 +7,11 @@ use super::DeclaredMount;
 use crate::layer::EncryptedFiles;
 use crate::treefile::Diagnostic;
 
-/// Returns the name after its directory for a file in a subdirectory that Spring reads for every service.
-pub(super) fn name_for_service(path: &str) -> Option<String> {
-    let (directory, name) = path.rsplit_once('/')?;
-    let rest = name.strip_prefix("application")?;
-    let service = directory.rsplit('/').next()?;
-    rest.starts_with(['.', '-', ','])
-        .then(|| printable(&format!("{service}{rest}")).into_owned())
+/// Returns whether a file is in a subdirectory, and has a name that Spring reads for every service.
+pub(super) fn is_shared_by_name(path: &str) -> bool {
+    let name = path.rsplit_once('/').unwrap_or_default().1;
+    name.strip_prefix("application")
+        .is_some_and(|rest| rest.starts_with(['.', '-', ',']))
 }
 
 /// Returns the warnings about the mount of the file at `path` in its directory.
@@ -33,10 +31,8 @@ pub(super) fn warnings(member: &DeclaredMount, path: &str, encrypted: &[Encrypte
     };
 
     let mut warnings = Vec::new();
-    if mount.content_warnings
-        && let Some(name) = name_for_service(path)
-    {
-        let help = format!("if it is for one service, name it after that service, such as {name}");
+    if mount.content_warnings && is_shared_by_name(path) {
+        let help = "if it is for one service, name it after that service".to_owned();
         warnings.push(warning("which every service reads", help));
     }
 

@@ -6,7 +6,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath};
 
-use super::names::name_for_service;
+use super::names::is_shared_by_name;
 use super::{DeclaredMount, Kind, MountEntry};
 use crate::layer::refusal::Limit;
 use crate::treefile::{Diagnostic, GitFilterOutput, Label};
@@ -145,6 +145,11 @@ pub(super) fn directory_key_of_one_file(
 /// Returns the diagnostic for two files of one directory that would be mounted at the same znode.
 pub(super) fn same_stem(declared: &DeclaredMount, stem: &str, first: &str, second: &str) -> Diagnostic {
     let at = declared.mount.at.join(stem);
+    let help = if is_shared_by_name(first) || is_shared_by_name(second) {
+        "every service reads that znode: name a service's file after the service"
+    } else {
+        "merge the two files, rename one, or add one to `ignore`"
+    };
     diagnostic(
         Code::MOUNTED_TWICE,
         format!(
@@ -153,12 +158,7 @@ pub(super) fn same_stem(declared: &DeclaredMount, stem: &str, first: &str, secon
             path(declared, second)
         ),
         declared.label("from", "mounted here"),
-        match [second, first].into_iter().find_map(name_for_service) {
-            Some(name) => {
-                format!("every service reads that znode: name a service's file after it, such as {name}")
-            }
-            None => "merge the two files, rename one, or add one to `ignore`".to_owned(),
-        },
+        help.to_owned(),
     )
 }
 

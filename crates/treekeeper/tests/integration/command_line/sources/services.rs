@@ -92,7 +92,7 @@ fn recursive_mount_replaces_one_mount_for_each_subdirectory() {
 }
 
 #[test]
-fn shared_name_in_a_subdirectory_is_reported_with_the_name_to_give_it() {
+fn shared_name_in_a_subdirectory_is_reported_without_guessing_the_service() {
     let fixture = Fixture::new();
     let shared = [
         ("spring/application.yml", "a: 1"),
@@ -102,7 +102,7 @@ fn shared_name_in_a_subdirectory_is_reported_with_the_name_to_give_it() {
     for command in ["validate .", "plan"] {
         let output = said(&fixture, command, 0);
         assert_eq!(output.matches("every service reads").count(), 1, "{output}");
-        assert!(output.contains("such as shop-prod.yml"), "{output}");
+        assert!(output.contains("name it after that service\n"), "{output}");
     }
 
     push(
@@ -110,7 +110,7 @@ fn shared_name_in_a_subdirectory_is_reported_with_the_name_to_give_it() {
         RECURSIVE,
         &[shared[0], ("spring/shop/application.yml", "a: 2")],
     );
-    assert!(said(&fixture, "validate .", 1).contains("such as shop.yml"));
+    assert!(said(&fixture, "validate .", 1).contains("after the service\n"));
 }
 
 #[test]

@@ -222,12 +222,17 @@ pub fn decide_without_fetch(
         },
         None if clone.has_remote() => return unusable("it has no remote named origin"),
         None if cluster.is_served => {
-            return unusable("it has no remote, and a daemon or a stage deploys to the cluster");
+            return unusable(
+                "it has no remote, and the cluster has a daemon or a stage; for a daemon that is gone \
+                 permanently, see `serve --retire`",
+            );
         }
         None => top.to_string_lossy().into_owned(),
     };
-    // A clone without a remote follows the recorded branch as it does with `--url`.
-    defaults.branch = remote.and(branch).map(str::to_owned);
+    // As with `--url`, a mirror of the clone itself finds the recorded branch, and notes commits on another one.
+    if remote.is_some() || clone.is_detached() {
+        defaults.branch = branch.map(str::to_owned);
+    }
     defaults.url = Some(url);
     Ok(Decision::Used(Box::new(CloneRepository {
         remote: remote.map(str::to_owned),

@@ -34,6 +34,11 @@ impl UserClone {
         !self.remotes.is_empty()
     }
 
+    /// Returns whether no branch is checked out.
+    pub fn is_detached(&self) -> bool {
+        self.ask(&["symbolic-ref", "--quiet", "HEAD"]).is_none()
+    }
+
     /// Returns the remote that a branch tracks, or else `origin` if the clone has that.
     pub fn remote_of(&self, branch: Option<&str>) -> Option<&str> {
         let tracked = branch.and_then(|name| self.ask(&["config", &format!("branch.{name}.remote")]));

@@ -25,7 +25,13 @@ pub fn first_mounts(files: &[String]) -> Option<String> {
         .filter(|file| SPRING_FILES.contains(&split(file).1) && !is_built_in(file));
     if let Some(file) = spring_files.min_by_key(|file| file.matches('/').count()) {
         let profiles = "profiles = []  # the active Spring profiles\n";
-        sections.push(mount("/config", split(file).0, "leaves") + profiles);
+        let directory = split(file).0;
+        // Spring reads no JSON, so such files are other data.
+        let json = files
+            .iter()
+            .find(|file| split(file).0 == directory && file.ends_with(".json"));
+        let ignored = ignore(json.map(|_| "*.json".to_owned()).into_iter());
+        sections.push(mount("/config", directory, "leaves") + &ignored + profiles);
     }
 
     if !configsets.is_empty() {

@@ -10,6 +10,7 @@ use treekeeper_app::git::top_of_clone;
 use treekeeper_app::settings::Settings;
 use treekeeper_core::report::Line;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::phrase;
 
 use super::global::Global;
 use super::runtime::block_on;
@@ -25,9 +26,9 @@ pub enum Purpose {
     Report,
     /// The plan of a sync.
     Plan,
-    /// The plan of a commit that the user has named.
+    /// The plan of a rollback, an approval or a promotion.
     PlanOfCommit,
-    /// A sync of the newest commit.
+    /// A sync.
     Sync,
     /// Any other write to ZooKeeper.
     Write,
@@ -135,14 +136,27 @@ pub fn locally(global: &Global, clusters: Clusters<'_>, purpose: Purpose) -> Res
 pub fn for_worktree(global: &Global, clusters: Clusters<'_>, directory: &Path) -> Global {
     let mut completed = global.clone();
     let directory = directory.canonicalize().unwrap_or_default();
-    if let Some(top) = top_of_clone(&directory)
-        && let Ok(settings) = global.settings()
-        && !settings.has_repository()
-        && !worktree::has_files(&settings.meaning().path, &directory)
-        && let Ok(Some(cluster)) = recorded(&settings, clusters)
-        && let Some(meaning) = cluster.meaning_in(top, &settings)
-    {
+    let (Some(top), Ok(settings)) = (top_of_clone(&directory), global.settings()) else {
+        return completed;
+    };
+    // The files at the top of a clone are the whole tree, so the cluster is not read for them.
+    let nearest = worktree::nearest_tree(&directory);
+    if settings.has_repository() || nearest == Some(top) {
+        return completed;
+    }
+    let cluster = recorded(&settings, clusters).ok().flatten();
+    let Some(meaning) = cluster.and_then(|cluster| cluster.meaning_in(top, &settings)) else {
+        return completed;
+    };
+
+    if !worktree::has_files(&settings.meaning().path, &directory) {
         completed.complete_from_clone(&settings, meaning);
+    } else if let Some(path) = meaning.path.filter(|path| path.contains(':')) {
+        say::line(&Line::Note(phrase!(
+            "note: this plan has only one directory; for the cluster's layers, use `treekeeper plan \
+             --worktree --path {}`",
+            path
+        )));
     }
     completed
 }

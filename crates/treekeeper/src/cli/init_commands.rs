@@ -11,6 +11,9 @@ use treekeeper_model::file_path::spelled;
 
 use crate::cli::global::Global;
 
+/// The exception to the last step of a generated README.
+const UNLESS_SERVED: &str = "unless `treekeeper serve` follows the branch";
+
 /// Writes commands for the cluster and the directory of this run.
 pub(super) struct Commands<'a> {
     global: &'a Global,
@@ -77,7 +80,7 @@ impl<'a> Commands<'a> {
         commands
     }
 
-    /// Returns the last section of the generated README, whose commands are run in its directory.
+    /// Returns the last section of the generated README.
     pub fn readme_steps(&self, settings: &Settings, synced_layers: Option<&str>) -> String {
         let top = self.top();
         let clone = top_of_clone(&top).and_then(|top| UserClone::open(top).ok());
@@ -87,14 +90,14 @@ impl<'a> Commands<'a> {
             (None, Some(remote)) => ("Commit and push it.", format!(" --url {}", public_url(&remote))),
             _ => ("Commit it.", String::new()),
         };
+        let layers = self.layer_options(settings, synced_layers);
+        let plan = self.command("plan");
+        let sync = self.command("sync");
         format!(
             "\nTo make a change:\n\n\
-             1. Edit a file, and preview the result with `{} --worktree`.\n\
+             1. Edit a file, and preview the result with `{plan} --worktree{layers}`.\n\
              2. {commit}\n\
-             3. Run `{}{url}{}`, unless `treekeeper serve` follows the branch.\n",
-            self.command("plan"),
-            self.command("sync"),
-            self.layer_options(settings, synced_layers),
+             3. Run `{sync}{url}{layers}`, {UNLESS_SERVED}.\n"
         )
     }
 

@@ -13,7 +13,7 @@ pub fn answer(line: &[OsString]) -> Option<clap::Error> {
     let matches = program.try_get_matches_from(line).ok()?;
     let name = matches.subcommand_name()?;
     let instead = match name {
-        "create" => "add the znode to a file, commit and sync; without git, use `treekeeper import`",
+        "create" => "add the znode to a file, commit and sync; without git, use `treekeeper import FILE`",
         "delete" | "deleteall" | "rm" | "rmr" => {
             "remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli"
         }

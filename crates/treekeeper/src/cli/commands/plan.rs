@@ -97,12 +97,7 @@ impl PlanArgs {
         if let Some(directory) = &self.worktree {
             return Ok(in_clone::for_worktree(global, clusters, directory));
         }
-        let purpose = if self.revision.is_some() {
-            Purpose::PlanOfCommit
-        } else {
-            Purpose::Plan
-        };
-        in_clone::unless_remote(global, &self.server, clusters, purpose)
+        in_clone::unless_remote(global, &self.server, clusters, Purpose::Plan)
     }
 }
 

@@ -66,11 +66,10 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         reader.add(Scope::Plan, "--revision", revision.as_ref());
     });
 
-    let purpose = match (options.dry_run, &revision) {
-        (true, None) => Purpose::Plan,
-        (true, Some(_)) => Purpose::PlanOfCommit,
-        (false, None) => Purpose::Sync,
-        (false, Some(_)) => Purpose::Write,
+    let purpose = if options.dry_run {
+        Purpose::Plan
+    } else {
+        Purpose::Sync
     };
     let global = &in_clone::unless_remote(global, server, Clusters::Selected, purpose)?;
 

@@ -117,11 +117,12 @@ fn configsets_at_the_top_get_their_own_mounts() {
 
 #[test]
 fn spring_files_are_mounted_as_leaves() {
-    assert_snapshot!(suggestion(&["application.yml", "shop.yml", "old/application.yml"]), @r#"
+    assert_snapshot!(suggestion(&["application.yml", "shop.yml", "data.json", "old/application.yml"]), @r#"
     [[mount]]
     at = "/config"
     from = "."
     layout = "leaves"
+    ignore = ["*.json"]
     profiles = []  # the active Spring profiles
 
     /config /config/application /config/application/port /config/shop /config/shop/port

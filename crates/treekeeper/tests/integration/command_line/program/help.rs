@@ -359,7 +359,7 @@ fn commands_of_zkcli_get_one_line_with_the_alternative() {
         "setAcl",
     ];
     assert_snapshot!(commands.map(|name| said(&format!("{name} /shop"))).concat(), @"
-    error: `create` is not a command of treekeeper: add the znode to a file, commit and sync; without git, use `treekeeper import`
+    error: `create` is not a command of treekeeper: add the znode to a file, commit and sync; without git, use `treekeeper import FILE`
     error: `delete` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
     error: `deleteall` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli
     error: `rm` is not a command of treekeeper: remove the znode from its file, commit and sync; for a znode that is not in git, use zkCli

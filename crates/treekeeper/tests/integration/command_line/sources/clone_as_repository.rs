@@ -207,7 +207,7 @@ fn clone_without_a_remote_is_not_used_beside_a_daemon() {
     laptop.clone_without_remote();
     laptop.fixture.session().create("/treekeeper/leader", b"");
     assert_snapshot!(laptop.run("cd own; tk sync"), @"
-    note: this clone is not used as the repository: it has no remote, and a daemon or a stage deploys to the cluster
+    note: this clone is not used as the repository: it has no remote, and the cluster has a daemon or a stage; for a daemon that is gone permanently, see `serve --retire`
     error[TK1110]: no repository is configured
     hint: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     [64]
@@ -367,4 +367,33 @@ fn commands_that_init_prints_and_writes_work_as_they_stand() {
         let printed = laptop.run("cat commands");
         assert_eq!(printed.contains("--url"), before == with_remote, "{printed}");
     }
+}
+
+#[test]
+fn clone_with_a_detached_head_follows_the_recorded_branch() {
+    let laptop = Laptop::new();
+    laptop.clone_without_remote();
+    laptop.run("cd own; git switch -q --detach; sed -i s/8/16/ prod/shop.zkx; git commit -qam More");
+    assert!(laptop.run("cd own; tk plan --exit-code").ends_with("[0]"));
+    assert!(
+        laptop
+            .run("cd own; tk plan --exit-code --revision HEAD")
+            .ends_with("[2]")
+    );
+}
+
+#[test]
+fn worktree_of_one_layer_names_the_recorded_layers() {
+    let laptop = Laptop::new();
+    laptop.clone_without_remote();
+    let text = laptop.run("cd own/prod; tk plan --worktree");
+    assert!(
+        text.contains("use `treekeeper plan --worktree --path base:prod`"),
+        "{text}"
+    );
+    assert!(
+        !laptop
+            .run("cd own/prod; tk plan --worktree --path base:prod")
+            .contains("only one directory")
+    );
 }

@@ -154,10 +154,10 @@ impl ReadingWithRecords {
         let mut health = ClusterHealth::of(&self.cluster, ledger, &self.convergence);
         let pauses = self.records.pauses.partial();
         if pauses.is_some_and(|pauses| pauses.syncing_until(now).is_some()) {
-            health.add_blocker(ClusterBlocker::Paused, "automatic syncs are paused");
+            health.add_blocker(ClusterBlocker::Paused, "automatic syncs are paused".into());
         }
         if let Some(why) = self.fault_summary() {
-            health.add_blocker(ClusterBlocker::Unknown, &why);
+            health.add_blocker(ClusterBlocker::Unknown, why.into());
         }
 
         // A stop and the failed verdicts count even without the state.

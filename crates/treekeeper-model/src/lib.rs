@@ -29,7 +29,7 @@ pub use records::{
 pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};
 pub use secrets::redaction::{Redaction, is_redacted};
-pub use strings::phrase::{CommandLine, CommandSpan, Phrase};
+pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, SpanKind};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
     NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, abridged, counted, from_hex, hex,

@@ -267,7 +267,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
             phrase!(
                 "set `lock = \"{}\"`, or switch with `treekeeper sync --adopt` once no other \
                  syncer uses the old lock",
-                state.lock
+                state.lock.to_string()
             ),
         ),
         Some(state) if state.generation > 0 => {

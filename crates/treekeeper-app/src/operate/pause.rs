@@ -5,7 +5,7 @@ use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{NAMED_DETAILED_MAX, listed};
+use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::problem::Problem;
@@ -38,14 +38,14 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
             pause.reported(),
             other.line()
         ),
-        None => pause.reported(),
+        None => pause.reported().into(),
     })
 }
 
 /// Names the pauses that have ended, and says which still apply.
 fn ended(end: &Pause, before: &Pauses, after: &Pauses, now: Timestamp) -> String {
     let is_gone = |pause: &&Pause| after.lasting(now).all(|left| left != *pause);
-    let gone: Vec<String> = before.lasting(now).filter(is_gone).map(Pause::line).collect();
+    let gone: Vec<Phrase> = before.lasting(now).filter(is_gone).map(Pause::line).collect();
     let wider = after.lasting(now).find(|other| other.hold.covers(&end.hold));
     let narrower = after
         .lasting(now)

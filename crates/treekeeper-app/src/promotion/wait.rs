@@ -230,7 +230,7 @@ impl Wait {
                 format!("{commit:.12} failed: {why}"),
             ),
             (Some(verdict), _) if verdict.state == VerdictState::Passed => {
-                Conclusion::done(verdict.sentence() + ".")
+                Conclusion::done(verdict.sentence().words("."))
             }
             (Some(verdict), _) if verdict.is_settled() => {
                 Conclusion::done(format!("{commit:.12} is healthy; the soak is still in progress."))
@@ -273,7 +273,11 @@ impl Denial {
 
 /// Returns the failure of a commit, and whether the service is back after its rollback.
 fn rejected(verdict: &Verdict) -> Conclusion {
-    let mut ended = failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence());
+    let mut ended = failed(
+        Exit::Unhealthy,
+        Code::DEPLOYMENT_FAILED,
+        verdict.sentence().into(),
+    );
     if verdict.still_unhealthy.is_some() {
         ended.lines.push(Line::Warning(
             "the service has not recovered: it may keep using the failed value until it is restarted"

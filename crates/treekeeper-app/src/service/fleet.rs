@@ -17,7 +17,7 @@ use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::status::ClusterStatus;
-use treekeeper_model::{Observed, Revision};
+use treekeeper_model::{Observed, Revision, phrase};
 use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::answer::{Answer, StatusAnswer};
@@ -276,7 +276,7 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     Ok(FleetReport {
         subjects: repositories[0].subjects(report.commits()).await,
         problems: failures
-            .map(|failure| format!("git fetch failed: {}", failure.message))
+            .map(|failure| phrase!("git fetch failed: {}", failure.message))
             .collect(),
         ..report
     })

@@ -161,7 +161,8 @@ fn read(source: &mut RepositorySource, commit: &Revision, settings: &Settings) -
             .reasons
             .into_iter()
             .next()
-            .unwrap_or_default(),
+            .unwrap_or_default()
+            .into(),
     ))
 }
 

@@ -311,7 +311,7 @@ fn withheld(
 
     Some(Withheld {
         commit: commit.clone(),
-        why: wait.to_string(),
+        why: wait.phrase(),
         lift,
     })
 }

@@ -1,7 +1,7 @@
 //! The gates that come from the cluster's own ledger: its recorded stage, and the commits that have failed in it.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Intent, printable};
+use treekeeper_model::{Intent, Phrase, phrase, printable};
 use treekeeper_sync::gate::{Admission, Withheld};
 use treekeeper_sync::operation::Mode;
 
@@ -124,7 +124,7 @@ pub(super) fn add_gates(
     {
         gates.withheld.push(Withheld {
             commit: commit.clone(),
-            why: "the commit was replaced during this sync".to_owned(),
+            why: "the commit was replaced during this sync".into(),
             lift: LiftBlocker::FailedCommit,
         });
     }
@@ -136,7 +136,7 @@ fn withhold_rejected(ledger: &Ledger, gates: &mut Admission) {
     let rejected = ledger.verdicts.iter().filter(|verdict| verdict.is_rejected());
     gates.withheld.extend(rejected.map(|verdict| Withheld {
         commit: verdict.commit.clone(),
-        why: "the commit failed or was rolled back in this cluster".to_owned(),
+        why: "the commit failed or was rolled back in this cluster".into(),
         lift: LiftBlocker::Promotion(None),
     }));
 }
@@ -149,9 +149,9 @@ fn withhold_failed(ledger: &Ledger, gates: &mut Admission) {
         .filter(|verdict| verdict.state == VerdictState::Failed);
     gates.withheld.extend(failed.map(|verdict| Withheld {
         commit: verdict.commit.clone(),
-        why: format!(
+        why: phrase!(
             "the commit already failed in this cluster: {}",
-            printable(verdict.reason.as_deref().unwrap_or_default())
+            Phrase::quotation(verdict.reason.as_deref().unwrap_or_default()).printable()
         ),
         lift: LiftBlocker::FailedCommit,
     }));

@@ -191,7 +191,7 @@ async fn note_files(
     let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
     if error.is_some() || is_cleared {
         let note = |ledger: &mut Ledger, _: &_| {
-            ledger.note_files(cluster, commit, error.map(String::as_str), session.time())
+            ledger.note_files(cluster, commit, error.map(|error| &**error), session.time())
         };
         ledger::update(session, note).await?;
     }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::Revision;
-
 use super::news::overwritten;
 use super::{Event, News, Part};
 use crate::status::ClusterStatus;
@@ -41,27 +39,8 @@ pub(super) fn messages(
             Part::EarlyFailure | Part::ManualRollback | Part::Alone => false,
         };
         if !is_told {
-            message.named = named_commits(&message, status);
             messages.push((message, *part));
         }
     }
     messages
-}
-
-/// Returns the commits whose short ids are in a message.
-fn named_commits(news: &News, status: &ClusterStatus) -> Vec<String> {
-    let ledger = status.reading().and_then(|reading| reading.ledger());
-    let verdicts = ledger.iter().flat_map(|ledger| &ledger.verdicts);
-    let undone = status.known.state().and_then(|state| state.undone_deployment());
-    let known: BTreeSet<&str> = verdicts
-        .map(|verdict| &verdict.commit)
-        .chain(undone.map(|undone| &undone.commit))
-        .chain(status.commit())
-        .map(Revision::as_str)
-        .chain(news.commit.as_deref())
-        .collect();
-    let named = known
-        .into_iter()
-        .filter(|id| news.text.contains(&format!("{id:.12}")));
-    named.map(str::to_owned).collect()
 }

@@ -22,7 +22,7 @@ pub use attempts::{DeliveryAttempts, DeliveryOutcome};
 pub use news::News;
 pub use outbox::{Content, Message, OUTBOX_PATH, Observed, Outbox, Sink, Subscription};
 pub use status::{CommitStatus, Progress, Until};
-pub use text::{Notification, chat_text, with_subjects};
+pub use text::{Notification, chat_text};
 
 /// An event that triggers a notification.
 #[derive(

@@ -8,7 +8,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::{Emptied, REWOUND};
-use treekeeper_model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
+use treekeeper_model::{CommandSpan, CommitSpan, NAMED_MAX, Phrase, Revision, listed, phrase, utc};
 use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 
@@ -42,7 +42,7 @@ pub struct News {
     pub commands: Vec<CommandSpan>,
     /// The commits in the text of a chat's message, to which the sender adds their subjects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub named: Vec<String>,
+    pub commits: Vec<CommitSpan>,
     /// For a restore: whether the daemon has paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,
@@ -93,8 +93,8 @@ pub(super) struct NotifiedState {
 impl News {
     /// Returns an event, with the cluster's first step if it begins an incident.
     fn new(event: Event, mut text: Phrase, commit: Option<&Revision>, status: &ClusterStatus) -> News {
-        if text.spans().is_empty() {
-            text = shown(&text, TEXT_MAX).into();
+        if text.commands().is_empty() {
+            text = Phrase::restored(&shown(&text, TEXT_MAX), &[], &text.printable().commits());
         }
         let is_live = status.failed_tree().map(|failed| &failed.commit) == commit;
         // The commits come after the truncation, so that a long cause cannot cut their list short.
@@ -117,15 +117,15 @@ impl News {
             event,
             text: text.to_string(),
             commit: commit.map(ToString::to_string),
-            commands: text.spans().to_vec(),
-            named: Vec::new(),
+            commands: text.commands(),
+            commits: text.commits(),
             paused: None,
         }
     }
 
-    /// Returns the text with its commands.
+    /// Returns the text with its commands and commits.
     pub fn phrase(&self) -> Phrase {
-        Phrase::with_spans(self.text.clone(), self.commands.clone())
+        Phrase::restored(&self.text, &self.commands, &self.commits)
     }
 }
 
@@ -138,8 +138,8 @@ impl NotifiedState {
         }
 
         let mut news = Vec::new();
-        let alone = |event, text: String, commit: Option<&Revision>| {
-            (News::new(event, text.into(), commit, report), Part::Alone)
+        let alone = |event, text: Phrase, commit: Option<&Revision>| {
+            (News::new(event, text, commit, report), Part::Alone)
         };
 
         news.extend(self.of_restore(report, now).map(|news| (news, Part::Alone)));
@@ -150,7 +150,7 @@ impl NotifiedState {
             match holds {
                 Some(true) if self.lasting.insert(event) => news.push(alone(event, text, report.commit())),
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
-                    let text = "The cluster is no longer stopped.".to_owned();
+                    let text = "The cluster is no longer stopped.".into();
                     news.push(alone(Event::Resumed, text, report.commit()));
                 }
                 _ => {}
@@ -187,14 +187,14 @@ impl NotifiedState {
         {
             self.converged.clone_from(&deployed);
             let text = match hosts.converged {
-                1 => format!("The host is at {}.", short(report.commit())),
-                hosts => format!("All {hosts} hosts are at {}.", short(report.commit())),
+                1 => phrase!("The host is at {}.", short(report.commit())),
+                hosts => phrase!("All {} hosts are at {}.", hosts, short(report.commit())),
             };
             news.push(alone(Event::Converged, text, report.commit()));
         }
 
         if let Some(text) = self.failing(report) {
-            news.push(alone(Event::HostFailed, text, report.commit()));
+            news.push(alone(Event::HostFailed, text.into(), report.commit()));
         }
         news
     }
@@ -274,8 +274,10 @@ impl NotifiedState {
                 },
                 part => part,
             };
-            let text = derived.text.into();
-            news.push((News::new(derived.event, text, Some(derived.commit), report), part));
+            news.push((
+                News::new(derived.event, derived.text, Some(derived.commit), report),
+                part,
+            ));
         }
         news
     }
@@ -310,7 +312,7 @@ impl NotifiedState {
     }
 
     /// Returns the messages about new failures of reloads and commands, and records them as notified.
-    fn of_steps(&mut self, report: &ClusterStatus) -> Vec<String> {
+    fn of_steps(&mut self, report: &ClusterStatus) -> Vec<Phrase> {
         let Some(ReadingWithDrift {
             after_sync: steps, ..
         }) = report.reading()
@@ -344,10 +346,12 @@ impl NotifiedState {
         self.is_delayed = steps.is_delayed;
         self.has_failing_search = has_failing_search;
         if is_worse {
-            news.extend(steps.owed.clone());
+            news.extend(steps.owed.clone().map(String::from));
         }
         let commit = short(report.commit());
-        news.iter().map(|why| format!("At {commit}, {why}.")).collect()
+        news.iter()
+            .map(|why| phrase!("At {}, {}.", commit, why))
+            .collect()
     }
 
     /// Records the failing hosts, and returns a message if any of them is new.
@@ -374,17 +378,14 @@ fn deployment(
     let undone = status.known.state().and_then(|state| state.undone_deployment());
     let undone = undone.map(|undone| &undone.commit);
     let warnings = returned_changes(status) + allowed;
-    let synced = |text: String, is_reported: bool| {
+    let synced = |text: Phrase, is_reported: bool| {
         let part = if is_reported && warnings.is_empty() {
             Part::Return
         } else {
             Part::Alone
         };
-        let text = text + &warnings;
-        (
-            News::new(Event::Synced, text.into(), status.commit(), status),
-            part,
-        )
+        let text = text.words(&warnings);
+        (News::new(Event::Synced, text, status.commit(), status), part)
     };
 
     let pin = verdicts::pin(status).filter(|pin| Some(&pin.commit) == status.commit());
@@ -393,7 +394,7 @@ fn deployment(
         let verdict = undone.and_then(|undone| status.reading()?.ledger()?.verdict(undone));
         let has_failed = verdict.is_some_and(|it| it.state == VerdictState::Failed);
         return vec![synced(
-            format!("Deployed {}.", short(status.commit())),
+            phrase!("Deployed {}.", short(status.commit())),
             has_failed,
         )];
     };
@@ -402,9 +403,9 @@ fn deployment(
     let is_reported = earlier.iter().any(|(news, _)| news.event == Event::RolledBack);
     let by_hand = verdicts::by_hand(from, pin);
     let losses = overwritten(status, undone.map(Revision::as_str));
-    let mut events = vec![synced(format!("{by_hand}{losses}"), is_reported)];
+    let mut events = vec![synced(phrase!("{}{}", by_hand, losses), is_reported)];
     if !is_reported {
-        let rolled_back = News::new(Event::RolledBack, by_hand.into(), Some(from), status);
+        let rolled_back = News::new(Event::RolledBack, by_hand, Some(from), status);
         events.push((rolled_back, Part::ManualRollback));
     }
     events
@@ -433,17 +434,17 @@ fn origin_of_failure(status: &ClusterStatus, commit: &Revision) -> Option<String
 }
 
 /// Returns the events of ongoing states, each with whether the state holds (`None` if unknown) and its message.
-fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, String); 5] {
+fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phrase); 5] {
     let drift = match report.drift() {
         Drift::Known(..) => Some(report.drift().is_found()),
         Drift::Unknown(_) => None,
     };
     let drifted = match drift {
-        Some(true) => format!("The tree has drifted: {}.", report.drift().counted()),
-        _ => String::new(),
+        Some(true) => phrase!("The tree has drifted: {}.", report.drift().counted()),
+        _ => Phrase::default(),
     };
 
-    let contested = format!(
+    let contested = phrase!(
         "Another client keeps changing {} after every heal.",
         listed(&report.known.contested, NAMED_MAX)
     );
@@ -458,7 +459,7 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
     let stale_since = report.known.git_failure.as_ref().map(|failure| failure.since);
     let is_git_stale = stale_since.is_some_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
     let since = stale_since.map(utc).unwrap_or_default();
-    let git_stale = format!("Git has been unreachable since {since}.");
+    let git_stale = phrase!("Git has been unreachable since {}.", since);
 
     [
         (Event::Stopped, Some(is_stopped), report.sentence()),
@@ -501,6 +502,6 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
 }
 
 /// Returns the abbreviated id of a commit.
-fn short(commit: Option<&Revision>) -> String {
-    short_version(commit.map_or("nothing", Revision::as_str))
+fn short(commit: Option<&Revision>) -> Phrase {
+    commit.map_or("nothing".into(), |commit| phrase!("{}", commit))
 }

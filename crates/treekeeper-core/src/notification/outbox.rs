@@ -138,7 +138,12 @@ impl Outbox {
                         part.is_selected(news.event, events) && *part != Part::EarlyFailure
                     };
                     for (news, part) in news.iter().filter(is_selected) {
-                        self.add_news(&sink.name, news.clone(), *part, nonce, now);
+                        // Programs get the ids of commits without their subjects.
+                        let news = News {
+                            commits: Vec::new(),
+                            ..news.clone()
+                        };
+                        self.add_news(&sink.name, news, *part, nonce, now);
                     }
                 }
                 Subscription::Chat(events) => {

@@ -114,7 +114,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         true if report.hosts().is_empty() => (Progress::Success, "Deployed."),
         true => (Progress::Success, "Deployed to all hosts."),
         false if report.summary() == Summary::Blocked && !report.has(Kind::BlockedByHosts) => {
-            (Progress::Failure, reason.as_str())
+            (Progress::Failure, &*reason)
         }
         false => (Progress::Pending, "Waiting to be deployed."),
     };

@@ -2,8 +2,6 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::Phrase;
-use treekeeper_model::subjects::Subjects;
 
 use super::{Event, Message, News};
 use crate::report::reply::SCHEMA;
@@ -46,32 +44,6 @@ impl<'a> Notification<'a> {
     }
 }
 
-/// Returns a text in which the first mention of each commit has its subject. Commands stay as they are.
-pub fn with_subjects(text: &Phrase, subjects: &Subjects) -> Phrase {
-    let mut unnamed = Vec::from_iter(subjects.0.keys());
-    let mut named = Phrase::default();
-    for (words, command) in text.parts() {
-        let mut words = words.to_owned();
-        unnamed.retain(|id| {
-            let short = format!("{id:.12}");
-            let Some(start) = words.find(&short) else {
-                return true;
-            };
-            let end = start + short.len();
-            let rest = &words[end..];
-            if !rest.starts_with(" \"") && !rest.starts_with(char::is_alphanumeric) {
-                words.replace_range(start..end, &subjects.name(id));
-            }
-            false
-        });
-        named = named.words(&words);
-        if let Some(command) = command {
-            named = named.command(command.clone());
-        }
-    }
-    named
-}
-
 /// Formats an event for a chat, and escapes it: in Slack's markup, `<` starts links and mentions of everybody.
 pub fn chat_text(news: &News, cluster: &str) -> String {
     let text = format!("{cluster}: {}", news.text);
@@ -88,7 +60,7 @@ mod tests {
     fn chat_messages_escape_untrusted_markup() {
         let news = News {
             commands: Vec::new(),
-            named: Vec::new(),
+            commits: Vec::new(),
             paused: None,
             event: Event::HostFailed,
             text: "Failed: a (<!channel> R&D).".to_owned(),

@@ -1,7 +1,7 @@
 //! The events derived from a cluster's stored verdicts, so that no event is lost when the next commit follows at once.
 
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::Pin;
+use treekeeper_model::{Phrase, Revision, phrase};
 use treekeeper_sync::operation::Timestamp;
 
 use super::{Event, Part};
@@ -13,7 +13,7 @@ pub(super) struct VerdictEvent<'a> {
     /// A key that stays the same whenever this event is derived again.
     pub key: String,
     pub event: Event,
-    pub text: String,
+    pub text: Phrase,
     pub commit: &'a Revision,
     /// When the watch began.
     pub since: Timestamp,
@@ -39,7 +39,7 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
     let own = ledger.stage.as_ref().map(|it| &it.cluster);
     let invalid = ledger.rejections.iter().filter_map(|it| match &it.cause {
         Cause::Invalid { reason, at } if Some(&it.cluster) == own => {
-            let text = format!("{:.12} failed: {reason}.", it.commit);
+            let text = phrase!("{} failed: {}.", it.commit, reason);
             Some(event("invalid", Event::DeploymentFailed, text, &it.commit, *at))
         }
         _ => None,
@@ -60,13 +60,14 @@ pub(super) fn pin(report: &ClusterStatus) -> Option<&Pin> {
 }
 
 /// Returns the sentence about the rollback that has set a pin.
-pub(super) fn by_hand(from: &Revision, pin: &Pin) -> String {
+pub(super) fn by_hand(from: &Revision, pin: &Pin) -> Phrase {
     let why = pin
         .reason
         .as_ref()
-        .map(|reason| format!(": {}", reason.trim_end_matches('.')));
-    format!(
-        "Rolled back by hand from {from:.12} to {:.12}, by {}{}.",
+        .map(|reason| phrase!(": {}", reason.trim_end_matches('.')));
+    phrase!(
+        "Rolled back by hand from {} to {}, by {}{}.",
+        from,
         pin.commit,
         pin.by,
         why.unwrap_or_default()
@@ -76,7 +77,7 @@ pub(super) fn by_hand(from: &Revision, pin: &Pin) -> String {
 fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'a>> {
     let commit = &verdict.commit;
     let mut events = Vec::new();
-    let mut add = |key: &str, kind: Event, text: String, part: Part| {
+    let mut add = |key: &str, kind: Event, text: Phrase, part: Part| {
         events.push(VerdictEvent {
             part,
             ..event(key, kind, text, commit, verdict.since)
@@ -84,7 +85,7 @@ fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'
     };
 
     if verdict.state == VerdictState::Failed {
-        let text = verdict.sentence_without_commits() + ".";
+        let text = verdict.sentence_without_commits().words(".");
         // The outcome to report is not known until the response has finished.
         if verdict.is_responding() {
             add(EARLY, Event::DeploymentFailed, text, Part::EarlyFailure);
@@ -101,12 +102,16 @@ fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'
             match pin.filter(|pin| pin.commit == *to) {
                 Some(pin) => add("back", Event::RolledBack, by_hand(commit, pin), Part::Alone),
                 None => {
-                    let text = format!("Rolled back from {commit:.12} to {to:.12}.");
+                    let text = phrase!("Rolled back from {} to {}.", commit, to);
                     add("back", Event::RolledBack, text, Part::AutomaticRollback);
                 }
             }
             if let Some(why) = &verdict.still_unhealthy {
-                let text = format!("The cluster is still unhealthy after the rollback to {to:.12}: {why}.");
+                let text = phrase!(
+                    "The cluster is still unhealthy after the rollback to {}: {}.",
+                    to,
+                    why
+                );
                 add("unhealthy", Event::DeploymentFailed, text, Part::Alone);
             }
         }
@@ -115,7 +120,7 @@ fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'
         add(
             "overdue",
             Event::VerdictOverdue,
-            verdict.sentence() + ".",
+            verdict.sentence().words("."),
             Part::Alone,
         );
     }
@@ -125,7 +130,7 @@ fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'
 fn event<'a>(
     kind: &str,
     event: Event,
-    text: String,
+    text: Phrase,
     commit: &'a Revision,
     since: Timestamp,
 ) -> VerdictEvent<'a> {

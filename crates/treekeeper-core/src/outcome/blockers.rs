@@ -2,7 +2,7 @@
 
 use treekeeper_model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use treekeeper_model::code::Code;
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Phrase, ZnodePath, phrase, printable};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 
 /// The introduction of the `[[allow]]` entries that a commit lacks.
@@ -13,7 +13,7 @@ pub const TO_ALLOW: &str =
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
     pub code: Code,
-    pub text: String,
+    pub text: Phrase,
     /// Further lines with details.
     pub details: Vec<String>,
 }
@@ -22,7 +22,7 @@ pub struct Reason {
 pub fn reasons(blockers: &[Blocker]) -> Vec<Reason> {
     let reason = |blocker: &Blocker| Reason {
         code: blocker.code(),
-        text: blocker.to_string(),
+        text: blocker.phrase(),
         details: [&details(blocker), blocker.unused_allowances()].concat(),
     };
     blockers.iter().map(reason).collect()
@@ -38,8 +38,8 @@ pub fn reasons_with_hosts_counted(blockers: &[Blocker]) -> Vec<Reason> {
     let hosts = lagging.first().map(|first| Reason {
         code: first.code(),
         text: match lagging.len() {
-            1 => "1 host has not converged".to_owned(),
-            several => format!("{several} hosts have not converged"),
+            1 => "1 host has not converged".into(),
+            several => phrase!("{} hosts have not converged", several),
         },
         details: Vec::new(),
     });

@@ -1,5 +1,6 @@
 //! The word, the messages and the codes of an operation's outcome.
 
+use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
@@ -24,22 +25,23 @@ pub(crate) fn word(outcome: &Outcome) -> OutcomeWord {
 }
 
 /// Returns the reasons for the outcome; for a plan, the blockers of a sync.
-pub(crate) fn sentences(receipt: &Receipt) -> Vec<String> {
+pub(crate) fn sentences(receipt: &Receipt) -> Vec<Phrase> {
     let reported = |blockers: &[Blocker]| {
-        let reported = |reason: Reason| [vec![reason.text], reason.details].concat();
+        let reported =
+            |reason: Reason| std::iter::once(reason.text).chain(reason.details.into_iter().map(Phrase::from));
         reasons(blockers).into_iter().flat_map(reported).collect()
     };
     match &receipt.outcome {
         Outcome::InSync | Outcome::Applied => Vec::new(),
         Outcome::Planned => reported(&receipt.blockers),
         Outcome::Refused(blockers) => reported(blockers),
-        Outcome::Stale(stale) => vec![stale.message()],
-        Outcome::LockHeld(held) => vec![held.to_string()],
+        Outcome::Stale(stale) => vec![stale.message().into()],
+        Outcome::LockHeld(held) => vec![held.to_string().into()],
         Outcome::Invalid(found) => {
-            let one_line = |found| in_one_line(found, &receipt.secrets);
+            let one_line = |found| in_one_line(found, &receipt.secrets).into();
             found.iter().map(one_line).collect()
         }
-        Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![failure.message.clone()],
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![Phrase::quotation(&failure.message)],
     }
 }
 

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use treekeeper_model::Revision;
+use treekeeper_model::{Phrase, Revision};
 
 use super::facts::{Facts, Member, Stage};
 use super::ledger::{Approval, Grant, VERDICTS_MAX, VerdictState};
@@ -77,7 +77,7 @@ pub struct ClusterDecision {
     pub next: Option<SyncTarget>,
     pub held_back: Vec<SyncTarget>,
     /// If the stage has failed or rejected the cluster's commit: all such commits that the cluster had, with their warnings.
-    pub suspects: Vec<(Revision, String)>,
+    pub suspects: Vec<(Revision, Phrase)>,
     /// The other clusters that a retry of this cluster's failed commit affects.
     pub retry_scope: Option<super::RetryScope>,
     /// Whether other clusters store a stop for this cluster.

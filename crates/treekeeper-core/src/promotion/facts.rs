@@ -7,7 +7,7 @@ use std::time::Duration;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{ClusterVersion, Observed, Revision};
+use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision, phrase};
 use treekeeper_sync::gate::{self, Blame, HostConvergence, Recurrence, UndoneChange};
 
 use super::branch::Branch;
@@ -88,9 +88,9 @@ pub struct ClusterHealth {
     /// Whether the daemon is still busy with the sync that wrote the current commit.
     pub is_deploying: bool,
     /// Why the cluster cannot deploy another commit now, with a message that is safe to print.
-    pub trouble: Option<(ClusterBlocker, String)>,
+    pub trouble: Option<(ClusterBlocker, Phrase)>,
     /// Why the hosts are not known to run the current commit, even if `trouble` is a more serious blocker.
-    pub lag: Option<(ClusterBlocker, String)>,
+    pub lag: Option<(ClusterBlocker, Phrase)>,
     /// Whether the hosts that failed on the commit which was rolled back have failed on the rollback's target too.
     pub have_hosts_failed_again: bool,
 }
@@ -118,21 +118,19 @@ impl ClusterHealth {
         // `lag` says why the hosts are not known to run the commit.
         let lag = match cluster.host_fault_summary() {
             _ if !is_deployed => None,
-            Some(why) => Some((ClusterBlocker::Unknown, why)),
+            Some(why) => Some((ClusterBlocker::Unknown, why.into())),
             None if is_paused || (hosts.is_of_deployed_commit && hosts.passes_gate()) => None,
-            None => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
+            None => Some((ClusterBlocker::Converging, "hosts have not converged".into())),
         };
 
         // `trouble` is the most serious reason why the cluster cannot deploy another commit.
         let trouble = match (stop, cluster.pin()) {
-            (Some(stop), _) => Some((ClusterBlocker::Stopped, stop.to_string())),
+            (Some(stop), _) => Some((ClusterBlocker::Stopped, stop.phrase())),
             (_, Some(pin)) => Some((
                 ClusterBlocker::Pinned,
-                format!("the cluster is pinned {}", pin.reported()),
+                phrase!("the cluster is pinned {}", pin.reported()),
             )),
-            _ if is_deployed && is_paused => {
-                Some((ClusterBlocker::Paused, "host deploys are paused".to_owned()))
-            }
+            _ if is_deployed && is_paused => Some((ClusterBlocker::Paused, "host deploys are paused".into())),
             _ => lag.clone(),
         };
 
@@ -155,13 +153,8 @@ impl ClusterHealth {
     }
 
     /// Adds a blocker that the reading does not show. Only the most serious blocker is kept.
-    pub fn add_blocker(&mut self, blocker: ClusterBlocker, why: &str) {
-        self.trouble = self
-            .trouble
-            .take()
-            .into_iter()
-            .chain([(blocker, why.to_owned())])
-            .min();
+    pub fn add_blocker(&mut self, blocker: ClusterBlocker, why: Phrase) {
+        self.trouble = self.trouble.take().into_iter().chain([(blocker, why)]).min();
     }
 }
 

@@ -12,7 +12,7 @@ impl Ledger {
         let failed = self
             .current_verdict()
             .filter(|it| it.state == VerdictState::Failed);
-        stored.due(failed.map(|it| &it.commit))
+        stored.due(failed.map(|it| &it.commit)).map(String::from)
     }
 
     /// Records the owed steps, which keep the current commit from passing.

@@ -22,7 +22,9 @@ pub enum HostsState {
 impl From<&HostConvergence> for HostsState {
     fn from(hosts: &HostConvergence) -> HostsState {
         match (&hosts.failure, hosts.state) {
-            (Some(failure), _) if failure.blame == Blame::Host => HostsState::Broken(failure.of_hosts()),
+            (Some(failure), _) if failure.blame == Blame::Host => {
+                HostsState::Broken(failure.of_hosts().into())
+            }
             (Some(failure), _) => HostsState::Failed(failure.report()),
             (None, ConvergenceState::Converged) => HostsState::Converged,
             (None, ConvergenceState::Unknown) => {

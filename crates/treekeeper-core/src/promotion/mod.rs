@@ -48,4 +48,4 @@ pub use watch::{OnFailure, WatchRules, WatchStep};
 mod tests;
 
 /// The actor of the stop after a failed health check.
-pub const HEALTH_CHECK: &str = "the health check";
+pub use treekeeper_model::cluster::HEALTH_CHECK;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{Revision, printable};
+use treekeeper_model::{Fragment, Phrase, Revision, phrase};
 
 /// The number of digits of a tree's digest that are compared and stored.
 const DIGEST_DIGITS: usize = 32;
@@ -65,40 +65,41 @@ pub struct Turn {
     pub cluster: String,
 }
 
-impl fmt::Display for Rejection {
-    /// Writes a sentence without its subject, the commit.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cluster = printable(&self.cluster);
-        match &self.cause {
-            Cause::Failed => write!(formatter, "failed in {cluster}"),
-            Cause::RolledBack => write!(formatter, "was rolled back in {cluster}"),
-            Cause::Invalid { reason, .. } => write!(formatter, "failed in {cluster}: {}", printable(reason)),
-            Cause::SameTree { failed } => write!(
-                formatter,
-                "has the same tree as {failed:.12}, which failed in {cluster}"
-            ),
-            Cause::SameChange { description } => write!(
-                formatter,
-                "still contains {}, which failed in {cluster}",
-                printable(description)
-            ),
-            Cause::Withdrawn { by, reason } => {
-                let reason = reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-                write!(
-                    formatter,
-                    "was rejected by {}",
-                    printable(&format!("{by}{reason}"))
+impl Fragment for Rejection {
+    /// Appends a sentence without its subject, the commit.
+    fn append_to(&self, start: Phrase) -> Phrase {
+        let cluster = &self.cluster;
+        let predicate = match &self.cause {
+            Cause::Failed => phrase!("failed in {}", cluster),
+            Cause::RolledBack => phrase!("was rolled back in {}", cluster),
+            Cause::Invalid { reason, .. } => phrase!("failed in {}: {}", cluster, reason),
+            Cause::SameTree { failed } => {
+                phrase!("has the same tree as {}, which failed in {}", failed, cluster)
+            }
+            Cause::SameChange { description } => {
+                phrase!("still contains {}, which failed in {}", description, cluster)
+            }
+            Cause::Withdrawn { by, reason: None } => phrase!("was rejected by {}", by),
+            Cause::Withdrawn {
+                by,
+                reason: Some(reason),
+            } => phrase!("was rejected by {}: {}", by, reason),
+            Cause::SameAsWithdrawn { withdrawn } => {
+                phrase!(
+                    "has the same tree for {} as {}, which was rejected",
+                    cluster,
+                    withdrawn
                 )
             }
-            Cause::SameAsWithdrawn { withdrawn } => write!(
-                formatter,
-                "has the same tree for {cluster} as {withdrawn:.12}, which was rejected"
-            ),
-            Cause::Reverted { by } => write!(
-                formatter,
-                "was reverted by {by:.12} before it passed in {cluster}"
-            ),
-        }
+            Cause::Reverted { by } => phrase!("was reverted by {} before it passed in {}", by, cluster),
+        };
+        start.then(&predicate.printable())
+    }
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&phrase!("{}", self))
     }
 }
 

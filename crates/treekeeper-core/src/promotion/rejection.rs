@@ -1,7 +1,7 @@
 //! The commits that a stage has rejected, and the copies of them that survive the outage of their cluster.
 
 use jiff::Timestamp;
-use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::{NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};
@@ -53,14 +53,14 @@ impl Rejection {
 
     /// Returns the warning for a cluster that still has the commit; `None` unless it has failed or an operator rejected
     /// it.
-    pub fn rejection_warning(&self) -> Option<String> {
+    pub fn rejection_warning(&self) -> Option<Phrase> {
         // Such a commit is only kept out. Where it is live, its own verdict counts, since a rollback would also undo
         // the unrelated changes in it.
         if matches!(self.cause, Cause::SameChange { .. }) {
             return None;
         }
         (self.is_failure() || self.is_withdrawal())
-            .then(|| format!("the cluster still has {:.12}, which {self}", self.commit))
+            .then(|| phrase!("the cluster still has {}, which {}", self.commit, self))
     }
 }
 
@@ -113,7 +113,7 @@ impl Facts {
     }
 
     /// Returns the warning for the clusters of a stage that have a failed or rejected commit.
-    pub fn rejection_warning(&self, stage: usize, commit: &Revision) -> Option<String> {
+    pub fn rejection_warning(&self, stage: usize, commit: &Revision) -> Option<Phrase> {
         // A rollback in one cluster is no warning, and must not hide an operator's rejection.
         let stored = self
             .members_of(stage)
@@ -284,7 +284,7 @@ impl Ledger {
     }
 
     /// Returns a warning if an operator has rejected the cluster's commit, or it has failed elsewhere in the stage.
-    pub fn rejection_warning(&self) -> Option<String> {
+    pub fn rejection_warning(&self) -> Option<Phrase> {
         let current = self.current_verdict().filter(|it| !it.is_rejected())?;
         let mut rejections = self.rejections.iter().filter(|it| it.commit == current.commit);
         rejections.find_map(Rejection::rejection_warning)

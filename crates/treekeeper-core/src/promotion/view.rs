@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use treekeeper_model::Revision;
+use treekeeper_model::{Phrase, Revision};
 
 use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};
@@ -17,7 +17,7 @@ pub struct StageView<'a> {
     pub decision: Decision,
     pub(super) judge: StageEvaluator<'a>,
     /// A cache: each warning takes a pass over the stage, and all of its clusters ask about the same commits.
-    warnings: RefCell<BTreeMap<Revision, Option<String>>>,
+    warnings: RefCell<BTreeMap<Revision, Option<Phrase>>>,
 }
 
 impl Facts {
@@ -62,7 +62,7 @@ impl StageView<'_> {
     }
 
     /// Returns the warning for a cluster of the stage that has a commit, if that has failed or was rejected.
-    pub fn rejection_warning(&self, commit: &Revision) -> Option<String> {
+    pub fn rejection_warning(&self, commit: &Revision) -> Option<Phrase> {
         self.warnings
             .borrow_mut()
             .entry(commit.clone())

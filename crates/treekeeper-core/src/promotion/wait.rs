@@ -1,7 +1,7 @@
 //! The reasons why a stage does not deploy a commit yet.
 
 use jiff::Timestamp;
-use treekeeper_model::{Revision, utc};
+use treekeeper_model::{Phrase, Revision, phrase};
 
 use super::records::Rejection;
 
@@ -12,7 +12,7 @@ pub enum Wait {
     OffBranch,
     #[error("the commit has not passed stage {stage}")]
     NotPassed { stage: String },
-    #[error("the commit {0}")]
+    #[error("{}", self.phrase())]
     Rejected(Rejection),
     #[error("{cluster} was stopped before the commit passed there")]
     Stopped { cluster: String },
@@ -20,13 +20,13 @@ pub enum Wait {
     Comparison { cluster: String },
     #[error("stage {stage} requires an approval")]
     Approval { stage: String },
-    #[error("stage {stage} targets another commit, {commit:.12}")]
+    #[error("{}", self.phrase())]
     OtherCommit { stage: String, commit: Revision },
     #[error("stage {stage} has already rejected a newer commit")]
     Outdated { stage: String },
-    #[error("the next deployment window opens at {}", utc(*opens_at))]
+    #[error("{}", self.phrase())]
     Window { opens_at: Timestamp },
-    #[error("deployments are frozen until {}{}", utc(*until), reason.as_ref().map(|it| format!(" ({it})")).unwrap_or_default())]
+    #[error("{}", self.phrase())]
     Freeze {
         until: Timestamp,
         reason: Option<String>,
@@ -43,6 +43,26 @@ pub enum Wait {
 }
 
 impl Wait {
+    /// Returns the reason with its commits and times as data.
+    pub fn phrase(&self) -> Phrase {
+        match self {
+            Wait::Rejected(rejection) => phrase!("the commit {}", rejection),
+            Wait::OtherCommit { stage, commit } => {
+                phrase!("stage {} targets another commit, {}", stage, commit)
+            }
+            Wait::Window { opens_at } => phrase!("the next deployment window opens at {}", opens_at),
+            Wait::Freeze { until, reason } => {
+                let reason = reason.as_ref().map(|reason| format!(" ({reason})"));
+                phrase!(
+                    "deployments are frozen until {}{}",
+                    until,
+                    reason.unwrap_or_default()
+                )
+            }
+            _ => self.to_string().into(),
+        }
+    }
+
     /// Returns whether this wait is a normal part of promotion, so that no alert is due.
     pub fn is_ordinary(&self) -> bool {
         self.is_of_stage() && !matches!(self, Wait::Witnesses { .. } | Wait::UnreadStops { .. })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{NAMED_MAX, abridged, listed, printable};
+use treekeeper_model::{NAMED_MAX, Phrase, abridged, listed, phrase, printable};
 
 use super::checks;
 use super::hosts::HostsState;
@@ -279,70 +279,83 @@ impl Verdict {
     }
 
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
-    pub fn sentence(&self) -> String {
+    pub fn sentence(&self) -> Phrase {
         let origin = self.change.as_ref().map(|change| change.clause());
         self.sentence_with(&origin.unwrap_or_default())
     }
 
     /// Returns the summary without the commits behind a failure, for a text that lists them itself.
-    pub fn sentence_without_commits(&self) -> String {
+    pub fn sentence_without_commits(&self) -> Phrase {
         self.sentence_with("")
     }
 
-    fn sentence_with(&self, origin: &str) -> String {
+    fn sentence_with(&self, origin: &str) -> Phrase {
         let commit = &self.commit;
-        let reason = self.reason.as_deref().unwrap_or_default();
+        let reason = Phrase::quotation(self.reason.as_deref().unwrap_or_default());
         // `left` lists the commit's top-level znodes that the rollback did not remove.
         let left = (!self.left.is_empty())
-            .then(|| format!(", which did not remove {}", listed(&self.left, NAMED_MAX)));
+            .then(|| phrase!(", which did not remove {}", listed(&self.left, NAMED_MAX)));
         let back = self
             .rolled_back_to
             .as_ref()
-            .map(|to| format!(" was rolled back to {to:.12}{}", left.unwrap_or_default()));
+            .map(|to| phrase!(" was rolled back to {}{}", to, left.unwrap_or_default()));
         // A commit cannot pass while a reload is owed, or while its znodes no longer hold its values.
         let obstacle = self.owed.as_ref().or(self.differs.as_ref());
 
         let text = match (self.state, back, &self.no_rollback) {
-            (VerdictState::Passed, ..) => format!("{commit:.12} has passed"),
-            (VerdictState::Superseded, ..) => format!("{commit:.12} was replaced before it passed"),
-            (VerdictState::RolledBack, back, _) => format!("{commit:.12}{}", back.unwrap_or_default()),
-            (VerdictState::Failed, Some(back), _) => format!("{commit:.12} failed and{back}: {reason}"),
+            (VerdictState::Passed, ..) => phrase!("{} has passed", commit),
+            (VerdictState::Superseded, ..) => phrase!("{} was replaced before it passed", commit),
+            (VerdictState::RolledBack, back, _) => phrase!("{}{}", commit, back.unwrap_or_default()),
+            (VerdictState::Failed, Some(back), _) => phrase!("{} failed and{}: {}", commit, back, reason),
             (VerdictState::Failed, None, Some(why)) => {
-                format!("{commit:.12} failed: {reason}; the commit was not rolled back at the time: {why}")
+                phrase!(
+                    "{} failed: {}; the commit was not rolled back at the time: {}",
+                    commit,
+                    reason,
+                    why
+                )
             }
-            (VerdictState::Failed, None, None) => format!("{commit:.12} failed: {reason}"),
-            (VerdictState::Watching, ..) if obstacle.is_some() => format!(
-                "{commit:.12} has not passed: {}",
-                obstacle.map_or("", String::as_str)
+            (VerdictState::Failed, None, None) => phrase!("{} failed: {}", commit, reason),
+            (VerdictState::Watching, ..) if obstacle.is_some() => phrase!(
+                "{} has not passed: {}",
+                commit,
+                Phrase::quotation(obstacle.map_or("", String::as_str))
             ),
             (VerdictState::Watching, ..) if self.failures > 0 => {
-                format!("{commit:.12} is unhealthy: {reason}")
+                phrase!("{} is unhealthy: {}", commit, reason)
             }
             (VerdictState::Watching, ..) if self.watch.awaits_recovery => {
-                format!("{commit:.12} is waiting for the cluster to recover after the rollback")
+                phrase!(
+                    "{} is waiting for the cluster to recover after the rollback",
+                    commit
+                )
             }
             // A proven commit has the tree of one that has passed.
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {
-                format!("{commit:.12} has not been checked yet")
+                phrase!("{} has not been checked yet", commit)
             }
             (VerdictState::Watching, ..) if self.watch.awaits_check => {
-                format!("{commit:.12} is waiting for its next health check")
+                phrase!("{} is waiting for its next health check", commit)
             }
             (VerdictState::Watching, ..) if self.watch.is_counting => {
-                format!("{commit:.12} is healthy, with {} remaining", self.time_left())
+                phrase!("{} is healthy, with {} remaining", commit, self.time_left())
             }
-            (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
+            (VerdictState::Watching, ..) => phrase!("{} is waiting for hosts to converge", commit),
         };
 
-        let text = text + origin;
+        let text = text.words(origin);
         let text = match &self.still_unhealthy {
-            Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
+            Some(why) => phrase!(
+                "{}; the cluster is still unhealthy: {}",
+                text,
+                Phrase::quotation(why)
+            ),
             None if self.overdue && self.state == VerdictState::Watching => {
-                format!("{text}; the stage's timeout expired without a verdict")
+                phrase!("{}; the stage's timeout expired without a verdict", text)
             }
             None => text,
         };
-        printable(&text).into_owned()
+        text.printable()
     }
 
     fn time_left(&self) -> String {

@@ -1,7 +1,7 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{AllowKind, Revision};
+use treekeeper_model::{AllowKind, Phrase, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{Origin, OrphanReason};
@@ -28,7 +28,7 @@ pub struct Attempt {
     pub blockers: Vec<Blocker>,
     pub plan: Option<PlanFacts>,
     /// The messages about the blockers or the error, and their codes.
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Phrase>,
     pub codes: Vec<Code>,
     /// Whether only another commit can fix the error.
     pub needs_another_commit: bool,

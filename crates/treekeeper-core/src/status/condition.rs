@@ -7,7 +7,7 @@ use treekeeper_model::cluster::{Pin, StopNote};
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{NAMED_MAX, Revision, listed};
+use treekeeper_model::{Fragment, NAMED_MAX, Phrase, Revision, listed, phrase};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
@@ -86,7 +86,7 @@ pub enum Condition {
     /// The last fetch has failed.
     GitDown(GitFailure),
     /// The daemon has not succeeded for ten minutes; the last reason, if it is known.
-    Stalled(Option<String>),
+    Stalled(Option<Phrase>),
     /// The next commit waits for a sync.
     Behind(NextCommit),
     /// A command has found no deployed commit; a daemon may still be waiting for its first poll.
@@ -107,11 +107,11 @@ pub enum Condition {
     Incomparable(UnknownDrift),
     NoRepository,
     /// An attempt at these owed reloads has ended without a verdict.
-    ReloadDelayed(String),
+    ReloadDelayed(Phrase),
     Overdue(Box<Verdict>),
     HostsConverging,
     /// These reloads are owed.
-    Reloading(String),
+    Reloading(Phrase),
     /// The commit is in its health period or its soak.
     Watching(Box<Verdict>),
     /// A daemon's first poll, or a comparison, is due.
@@ -186,7 +186,7 @@ pub enum Cause {
     /// The names of the failing hosts.
     Hosts(Vec<String>),
     /// The warning of the stage.
-    Stage(String),
+    Stage(Phrase),
 }
 
 /// The commit that a sync would deploy.
@@ -223,35 +223,32 @@ impl Condition {
     }
 
     /// Describes the condition, in lower case and without a full stop.
-    pub fn message(&self) -> String {
+    pub fn message(&self) -> Phrase {
         match self {
-            Self::Unreachable(why)
-            | Self::UnreadRecord(why)
-            | Self::OtherFiles(why)
-            | Self::ReloadDelayed(why)
-            | Self::Reloading(why) => why.clone(),
-            Self::GitDown(failure) => failure.reason.clone(),
-            Self::Starting => "the cluster has not been read yet".to_owned(),
-            Self::Broken => "the cluster's state cannot be read".to_owned(),
+            Self::Unreachable(why) | Self::UnreadRecord(why) | Self::OtherFiles(why) => why.clone().into(),
+            Self::ReloadDelayed(why) | Self::Reloading(why) => why.clone(),
+            Self::GitDown(failure) => Phrase::quotation(&failure.reason),
+            Self::Starting => "the cluster has not been read yet".into(),
+            Self::Broken => "the cluster's state cannot be read".into(),
             Self::Failed(tree) | Self::FailedOnHosts(tree) | Self::Suspect(tree) => tree.message(),
             Self::StillUnhealthy(verdict)
             | Self::RolledBack(verdict)
             | Self::Overdue(verdict)
             | Self::Watching(verdict) => verdict.sentence(),
-            Self::Unloaded(failure) => failure.to_string(),
-            Self::SearchFails { .. } => "a search handler is failing".to_owned(),
-            Self::Stopped(_) => "the cluster is stopped".to_owned(),
+            Self::Unloaded(failure) => Phrase::quotation(&failure.to_string()),
+            Self::SearchFails { .. } => "a search handler is failing".into(),
+            Self::Stopped(_) => "the cluster is stopped".into(),
             Self::StopDue => {
-                "a stop is stored for this cluster and will be applied before the next sync".to_owned()
+                "a stop is stored for this cluster and will be applied before the next sync".into()
             }
-            Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),
-            Self::Drifted(counts) => format!("the tree has drifted: {}", Drift::Known(*counts).counted()),
-            Self::Pinned(pin) => format!("the cluster is pinned {}", pin.reported()),
-            Self::OffPin(commit) => format!("the pinned commit {commit:.12} is not deployed"),
-            Self::HostsPaused => "host deploys are paused".to_owned(),
-            Self::SyncsPaused(_) => "automatic syncs are paused".to_owned(),
-            Self::HealingPaused(_) => "self-healing is paused".to_owned(),
-            Self::Refused(attempt) => attempt.reasons.join("; "),
+            Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".into(),
+            Self::Drifted(counts) => phrase!("the tree has drifted: {}", Drift::Known(*counts).counted()),
+            Self::Pinned(pin) => phrase!("the cluster is pinned {}", pin.reported()),
+            Self::OffPin(commit) => phrase!("the pinned commit {} is not deployed", commit),
+            Self::HostsPaused => "host deploys are paused".into(),
+            Self::SyncsPaused(_) => "automatic syncs are paused".into(),
+            Self::HealingPaused(_) => "self-healing is paused".into(),
+            Self::Refused(attempt) => Phrase::joined(&attempt.reasons, "; "),
             Self::Blocked(next)
             | Self::BlockedByPin(next)
             | Self::BlockedByStop(next)
@@ -261,92 +258,95 @@ impl Condition {
             }
             Self::Withheld(next) | Self::Behind(next) => next.message("is not deployed yet"),
             Self::Stalled(why) => with_reason(
-                "no successful reconciliation for ten minutes".to_owned(),
+                "no successful reconciliation for ten minutes".into(),
                 why.as_ref(),
             ),
-            Self::Undeployed | Self::NeverSynced => "no commit is deployed".to_owned(),
-            Self::VersionChanged => "the cluster version was changed manually".to_owned(),
-            Self::Released(commit) => format!("{commit:.12} is not deployed yet"),
-            Self::Incomparable(why) => format!("the tree cannot be compared: {why}"),
+            Self::Undeployed | Self::NeverSynced => "no commit is deployed".into(),
+            Self::VersionChanged => "the cluster version was changed manually".into(),
+            Self::Released(commit) => phrase!("{} is not deployed yet", commit),
+            Self::Incomparable(why) => phrase!("the tree cannot be compared: {}", why),
             Self::NoRepository => Self::Incomparable(UnknownDrift::NoRepository).message(),
             Self::HostsBroken(broken) => broken.failure.of_hosts(),
-            Self::HostsAbsent(_) => "hosts are offline".to_owned(),
+            Self::HostsAbsent(_) => "hosts are offline".into(),
             Self::HostsHolding {
                 hosts,
                 commit,
                 is_announced: true,
             } => {
-                format!(
-                    "the restored commit {commit:.12} is not deployed on {}",
+                phrase!(
+                    "the restored commit {} is not deployed on {}",
+                    commit,
                     listed(hosts, NAMED_MAX)
                 )
             }
             Self::HostsHolding { hosts, commit, .. } => {
-                format!(
-                    "{REWOUND}, so the restored commit {commit:.12} is not deployed on {}",
+                phrase!(
+                    "{}, so the restored commit {} is not deployed on {}",
+                    REWOUND,
+                    commit,
                     listed(hosts, NAMED_MAX)
                 )
             }
-            Self::HostsConverging => "hosts have not converged".to_owned(),
-            Self::Observing => "a comparison is due".to_owned(),
+            Self::HostsConverging => "hosts have not converged".into(),
+            Self::Observing => "a comparison is due".into(),
             Self::HeldBack(HeldBack { commit, wait, .. }) => match wait {
-                Wait::Rejected(_) => format!("{commit:.12} will not be deployed: {wait}"),
-                _ => format!("{commit:.12} is not deployed yet: {wait}"),
+                Wait::Rejected(_) => phrase!("{} will not be deployed: {}", commit, wait.phrase()),
+                _ => phrase!("{} is not deployed yet: {}", commit, wait.phrase()),
             },
             Self::Ungated(commit) => {
-                format!("{commit:.12} was deployed outside the stages, bypassing their gates")
+                phrase!(
+                    "{} was deployed outside the stages, bypassing their gates",
+                    commit
+                )
             }
-            Self::HostsAtFault => "the hosts also failed to deploy the rollback's target".to_owned(),
-            Self::FailedInStage(scope) => format!("{:.12} was also rejected in other clusters", scope.commit),
-            Self::NoDaemon(daemon) => daemon.presence.message().to_owned(),
-            Self::Reverted => {
-                "the next commit does not reintroduce any change that was rolled back".to_owned()
-            }
-            Self::Locked => "the cluster lock is held".to_owned(),
-            Self::Standby => "another replica is the leader".to_owned(),
+            Self::HostsAtFault => "the hosts also failed to deploy the rollback's target".into(),
+            Self::FailedInStage(scope) => phrase!("{} was also rejected in other clusters", scope.commit),
+            Self::NoDaemon(daemon) => daemon.presence.message().into(),
+            Self::Reverted => "the next commit does not reintroduce any change that was rolled back".into(),
+            Self::Locked => "the cluster lock is held".into(),
+            Self::Standby => "another replica is the leader".into(),
         }
     }
 }
 
 impl FailedTree {
-    fn message(&self) -> String {
+    fn message(&self) -> Phrase {
         let message = match &self.cause {
             Cause::Verdict(verdict) => verdict.sentence(),
-            Cause::Hosts(hosts) => format!(
-                "the deploy of {:.12} failed on {}",
+            Cause::Hosts(hosts) => phrase!(
+                "the deploy of {} failed on {}",
                 self.commit,
                 listed(hosts, NAMED_MAX)
             ),
             Cause::Stage(warning) => warning.clone(),
         };
-        self.with_successes(message)
-            + &self
-                .change
-                .as_ref()
-                .map(|change| change.clause())
-                .unwrap_or_default()
+        let origin = self.change.as_ref().map(|change| change.clause());
+        self.with_successes(message).words(&origin.unwrap_or_default())
     }
 
-    fn with_successes(&self, text: String) -> String {
+    fn with_successes(&self, text: Phrase) -> Phrase {
         match &self.hosts.failure {
-            Some(failure) if failure.blame == Blame::Commit => format!("{text}; {}", failure.successes()),
+            Some(failure) if failure.blame == Blame::Commit => phrase!("{}; {}", text, failure.successes()),
             _ => text,
         }
     }
 
     /// Returns why the commit has failed, such as the output of the health check.
-    pub fn reason(&self) -> String {
+    pub fn reason(&self) -> Phrase {
         let reason = match &self.cause {
             Cause::Verdict(verdict) => {
-                let reason = verdict.reason.clone().unwrap_or_default();
+                let reason = Phrase::quotation(verdict.reason.as_deref().unwrap_or_default());
                 match &verdict.no_rollback {
-                    Some(why) => format!("{reason}; the commit was not rolled back at the time: {why}"),
+                    Some(why) => phrase!("{}; the commit was not rolled back at the time: {}", reason, why),
                     None => reason,
                 }
             }
             Cause::Hosts(hosts) => with_reason(
-                format!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
-                self.hosts.failure.as_ref().map(|failure| &failure.error),
+                phrase!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
+                self.hosts
+                    .failure
+                    .as_ref()
+                    .map(|failure| Phrase::quotation(&failure.error)),
             ),
             Cause::Stage(warning) => warning.clone(),
         };
@@ -355,22 +355,22 @@ impl FailedTree {
 }
 
 impl NextCommit {
-    fn reason(&self) -> Option<&String> {
+    fn reason(&self) -> Option<&Phrase> {
         self.attempt.as_ref()?.reasons.first()
     }
 
-    fn message(&self, predicate: &str) -> String {
+    fn message(&self, predicate: &str) -> Phrase {
         let subject = self
             .commit
             .as_ref()
-            .map_or("the newest commit".to_owned(), |commit| format!("{commit:.12}"));
-        with_reason(format!("{subject} {predicate}"), self.reason())
+            .map_or("the newest commit".into(), |commit| phrase!("{}", commit));
+        with_reason(phrase!("{} {}", subject, predicate), self.reason())
     }
 }
 
-fn with_reason(text: String, reason: Option<&String>) -> String {
+fn with_reason(text: Phrase, reason: Option<impl Fragment>) -> Phrase {
     match reason {
-        Some(reason) => format!("{text}: {reason}"),
+        Some(reason) => phrase!("{}: {}", text, reason),
         None => text,
     }
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::{Revision, counted};
+use treekeeper_model::{Fragment, Phrase, Revision, counted, phrase};
 use treekeeper_sync::operation::{OVERTAKEN, Outcome, Receipt};
 use treekeeper_sync::plan::{Change, Counts};
 
@@ -55,6 +55,15 @@ impl fmt::Display for UnknownDrift {
             UnknownDrift::Unplannable => "the deployed commit cannot be planned",
             UnknownDrift::Failed(why) | UnknownDrift::Removed(why) => why,
         })
+    }
+}
+
+impl Fragment for UnknownDrift {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        match self {
+            UnknownDrift::Failed(why) => phrase.then(&Phrase::quotation(why)),
+            _ => phrase.words(&self.to_string()),
+        }
     }
 }
 
@@ -143,10 +152,11 @@ impl Drift {
     }
 
     /// Returns the counts, or that there is no drift.
-    pub fn reported(&self) -> String {
+    pub fn reported(&self) -> Phrase {
         match self {
-            Drift::Known(..) if !self.is_found() => "none".to_owned(),
-            _ => self.counted(),
+            Drift::Known(..) if self.is_found() => self.counted().into(),
+            Drift::Known(..) => "none".into(),
+            Drift::Unknown(reason) => phrase!("unknown: {}", reason),
         }
     }
 }

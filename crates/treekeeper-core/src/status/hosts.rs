@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::{IntoStaticStr, VariantArray};
-use treekeeper_model::ClusterVersion;
 use treekeeper_model::cluster::{ClusterReading, HOLDING, Host};
+use treekeeper_model::{ClusterVersion, Phrase};
 
 /// The state of a host: the first of these that applies.
 #[derive(
@@ -33,7 +33,7 @@ pub enum HostState {
 pub struct MissingReport {
     pub name: String,
     /// Since when, as the end of a sentence.
-    pub absence: String,
+    pub absence: Phrase,
     /// The commit that the host was deploying when it went offline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deploying: Option<String>,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::pauses::Pause;
+use treekeeper_model::{Phrase, Revision};
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 
@@ -83,7 +83,7 @@ pub struct StatusInputs {
     /// The comparison of the next commit with a change that was rolled back, and its result if both could be read.
     pub relapse: Option<(Comparison, Option<Recurrence>)>,
     /// The commits of the cluster that its stage has failed or rejected, each with the warning.
-    pub suspects: Vec<(Revision, String)>,
+    pub suspects: Vec<(Revision, Phrase)>,
     /// The other clusters that a retry of this cluster's failed commit affects.
     pub retry_scope: Option<RetryScope>,
     /// Whether other clusters store a stop that this one has not applied yet.
@@ -148,7 +148,7 @@ pub struct Newest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HeldBack {
     pub commit: Revision,
-    pub reason: String,
+    pub reason: Phrase,
     #[serde(skip)]
     pub wait: Wait,
 }
@@ -261,7 +261,7 @@ impl StatusInputs {
         let held = |target: &SyncTarget| {
             Some(HeldBack {
                 commit: target.commit.clone(),
-                reason: target.wait.as_ref()?.to_string(),
+                reason: target.wait.as_ref()?.phrase(),
                 wait: target.wait.clone()?,
             })
         };

@@ -24,8 +24,8 @@ pub use parts::{
 };
 
 use jiff::Timestamp;
-use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
+use treekeeper_model::{Phrase, Revision, phrase};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
 
@@ -220,7 +220,7 @@ impl ClusterStatus {
     }
 
     /// Returns why the last poll did not deploy the newest commit.
-    pub fn blockers(&self) -> &[String] {
+    pub fn blockers(&self) -> &[Phrase] {
         self.known.obstacle().map_or(&[], |poll| &poll.reasons)
     }
 
@@ -249,18 +249,22 @@ impl ClusterStatus {
     }
 
     /// Returns the daemon's current failures; safe to print.
-    pub fn problems(&self) -> Vec<String> {
+    pub fn problems(&self) -> Vec<Phrase> {
         let known = &self.known;
         let git = known
             .git_failure
             .as_ref()
             .map(|GitFailure { since, reason, .. }| {
-                format!("git fetch has been failing since {since}: {reason}")
+                phrase!(
+                    "git fetch has been failing since {}: {}",
+                    since,
+                    Phrase::quotation(reason)
+                )
             });
         let heal = known
             .heal_failure
             .as_ref()
-            .map(|why| format!("self-healing failed: {why}"));
+            .map(|why| phrase!("self-healing failed: {}", Phrase::quotation(why)));
 
         let compared = known
             .cluster
@@ -268,7 +272,7 @@ impl ClusterStatus {
             .and_then(|(cluster, _)| match &cluster.drift {
                 Drift::Unknown(
                     why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
-                ) => Some(format!("the tree cannot be compared: {why}")),
+                ) => Some(phrase!("the tree cannot be compared: {}", why)),
                 _ => None,
             });
 
@@ -280,10 +284,13 @@ impl ClusterStatus {
         });
         let ledger = known.observation().and_then(|it| it.records.ledger.fault());
         let rejection_warning = self.find(Kind::Suspect).map(Condition::message);
-        let of_leader = known
-            .leader_git_failure
-            .as_ref()
-            .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
+        let of_leader = known.leader_git_failure.as_ref().map(|(since, why)| {
+            phrase!(
+                "the leader's git fetch has been failing since {}: {}",
+                Phrase::time(since),
+                Phrase::quotation(why)
+            )
+        });
 
         [
             known.reading().and_then(ReadingWithDrift::rewind_notice),
@@ -291,7 +298,7 @@ impl ClusterStatus {
             of_leader,
             heal,
             compared,
-            ledger.map(ToString::to_string),
+            ledger.map(|fault| fault.to_string().into()),
             rejection_warning,
         ]
         .into_iter()

@@ -3,13 +3,13 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::{FollowUps, StepFailure};
-use treekeeper_model::{RecordFault, Revision, utc};
+use treekeeper_model::{Phrase, RecordFault, Revision, phrase};
 
 /// The owed and failed steps of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FollowUpReport {
     /// The reloads and required commands that are owed, and why the last attempt had no verdict.
-    pub owed: Option<String>,
+    pub owed: Option<Phrase>,
     /// Whether an attempt has ended without a verdict.
     pub is_delayed: bool,
     /// The reloads and commands whose last run failed.
@@ -49,19 +49,19 @@ impl FollowUpReport {
     }
 
     /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
-    pub fn sentences(&self) -> impl Iterator<Item = String> {
+    pub fn sentences(&self) -> impl Iterator<Item = Phrase> {
         let failed = self.failures.iter().map(|it| {
             let then = if it.reason.ends_with(treekeeper_sync::solr::REINDEX) {
                 ", and then clear this warning with `sync --drop-reload`"
             } else {
                 ""
             };
-            format!("{it}{then} (at {})", utc(it.at))
+            phrase!("{}{} (at {})", Phrase::quotation(&it.to_string()), then, it.at)
         });
         self.owed
             .clone()
             .into_iter()
             .chain(failed)
-            .chain(self.skipped.clone())
+            .chain(self.skipped.iter().cloned().map(Phrase::from))
     }
 }

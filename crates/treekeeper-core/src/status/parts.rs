@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
+use treekeeper_model::{Phrase, phrase};
 
 /// Whether the cluster has the right commit and tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -11,7 +12,7 @@ pub struct SyncStatus {
     /// Null if the cluster is synced.
     pub reason: Option<SyncReason>,
     /// The reason in words; empty if there is nothing to add.
-    pub message: String,
+    pub message: Phrase,
 }
 
 /// Whether the deployment works.
@@ -21,7 +22,7 @@ pub struct Health {
     /// Null if the cluster is healthy.
     pub reason: Option<HealthReason>,
     /// The reason in words; empty if there is nothing to add.
-    pub message: String,
+    pub message: Phrase,
 }
 
 /// The sync status as one word.
@@ -152,7 +153,7 @@ pub enum Summary {
 }
 
 impl SyncStatus {
-    pub(super) fn of(fault: Option<(SyncReason, String)>) -> SyncStatus {
+    pub(super) fn of(fault: Option<(SyncReason, Phrase)>) -> SyncStatus {
         let (reason, message) = fault.unzip();
         let status = match reason {
             None => SyncState::Synced,
@@ -170,7 +171,7 @@ impl SyncStatus {
 }
 
 impl Health {
-    pub(super) fn of(fault: Option<(HealthReason, String)>) -> Health {
+    pub(super) fn of(fault: Option<(HealthReason, Phrase)>) -> Health {
         let (reason, message) = fault.unzip();
         let status = match reason {
             None => HealthState::Healthy,
@@ -235,14 +236,14 @@ impl ClusterCondition {
 
 impl SyncStatus {
     /// Formats the sync state with its message.
-    pub fn text(&self) -> String {
+    pub fn text(&self) -> Phrase {
         joined(self.status.into_str(), &self.message)
     }
 }
 
 impl Health {
     /// Formats the health state with its message.
-    pub fn text(&self) -> String {
+    pub fn text(&self) -> Phrase {
         joined(self.status.into_str(), &self.message)
     }
 
@@ -252,10 +253,10 @@ impl Health {
     }
 }
 
-fn joined(word: &str, message: &str) -> String {
+fn joined(word: &str, message: &Phrase) -> Phrase {
     if message.is_empty() {
-        word.to_owned()
+        word.to_owned().into()
     } else {
-        format!("{word}: {message}")
+        phrase!("{}: {}", word, message)
     }
 }

@@ -9,7 +9,7 @@ use treekeeper_model::cluster::{ClusterReading, Host, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{ClusterVersion, RecordFault, Revision, Zxid};
+use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, Zxid, phrase};
 use treekeeper_sync::gate::HostConvergence;
 
 use super::drift::Drift;
@@ -153,11 +153,12 @@ impl ReadingWithDrift {
     }
 
     /// Returns the notice of a restore of ZooKeeper, for as long as one of its pauses lasts.
-    pub(crate) fn rewind_notice(&self) -> Option<String> {
+    pub(crate) fn rewind_notice(&self) -> Option<Phrase> {
         let pause = self.pauses.iter().find(|pause| pause.is_of_a_rewind())?;
-        Some(format!(
-            "history rewound at {}: {REWOUND}, so later syncs, verdicts and approvals are lost",
-            pause.at
+        Some(phrase!(
+            "history rewound at {}: {}, so later syncs, verdicts and approvals are lost",
+            pause.at,
+            REWOUND
         ))
     }
 

@@ -133,7 +133,7 @@ impl ClusterStatus {
                 .and_then(|first| Some((meaning(first.kind()).health?, first.message()))),
         );
         if health.reason.is_none() && self.has(Kind::Suspect) {
-            health.message = "the cluster's own check has not failed".to_owned();
+            health.message = "the cluster's own check has not failed".into();
         } else if health.reason.is_none() {
             health.message = self.verdict().map(Verdict::sentence).unwrap_or_default();
         }

@@ -343,7 +343,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
             output: Vec::new(),
         },
         Blocker::Stopped {
-            note: Some("by ops@bastion since 2026-01-02T03:04:05Z: the database is being moved".to_owned()),
+            note: Some("by ops@bastion since 2026-01-02T03:04:05Z: the database is being moved".into()),
             since: None,
             hosts: Vec::new(),
         },
@@ -354,7 +354,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
         },
         Blocker::Absent(Absence::Missing(vec![MissingHost {
             name: "web-3".to_owned(),
-            absence: "missing since 2026-01-02T03:04:05Z".to_owned(),
+            absence: "missing since 2026-01-02T03:04:05Z".into(),
             is_remembered: true,
         }])),
         Blocker::History {
@@ -530,7 +530,7 @@ fn withheld(why: &str, has_failed: bool) -> Blocker {
     let commit = treekeeper_model::Revision::parse(&"a".repeat(40)).expect("a commit");
     Blocker::Withheld(treekeeper_sync::gate::Withheld {
         commit,
-        why: why.to_owned(),
+        why: why.to_owned().into(),
         lift: if has_failed {
             LiftBlocker::FailedCommit
         } else {

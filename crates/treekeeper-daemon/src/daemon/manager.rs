@@ -70,7 +70,7 @@ async fn changed(published: &mut watch::Receiver<Snapshot>) {
 
 fn sentence(fleet: &Fleet, published: &[watch::Receiver<Snapshot>]) -> String {
     if let [only] = published {
-        return only.borrow().report.sentence();
+        return only.borrow().report.sentence().into();
     }
     let clusters = fleet.report().stages.into_iter().flat_map(|stage| stage.clusters);
     let troubled = clusters.filter(|cluster| cluster.state.is_troubled()).count();

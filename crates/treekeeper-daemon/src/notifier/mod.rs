@@ -22,7 +22,7 @@ use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_app::zk::{SessionOptions, ZkError};
 use treekeeper_core::notification::{
-    CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink, with_subjects,
+    CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
 };
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::hint::Invocation;
@@ -293,10 +293,12 @@ impl Notifier {
             sending.spawn(async move {
                 let mut message = message;
                 if let Content::News(news) = &mut message.content {
-                    let subjects = repository.subjects(news.named.clone()).await;
+                    let subjects = repository
+                        .subjects(news.commits.iter().map(|span| span.id.clone()).collect())
+                        .await;
                     // Add `--server` and `--cluster` to the commands that the text suggests.
                     news.text = invocation
-                        .complete(&with_subjects(&news.phrase(), &subjects))
+                        .complete(&subjects.added_to(&news.phrase()))
                         .to_string();
                 }
                 let sent = send::send(&channel, &message, &cluster, &client).await;

@@ -152,7 +152,7 @@ impl RequestContext {
         report.stages.retain(|stage| caller.sees(stage.name.as_deref()));
         if report.stages.is_empty() {
             report.problems =
-                vec!["your access is limited to stages that are not configured in this daemon".to_owned()];
+                vec!["your access is limited to stages that are not configured in this daemon".into()];
         }
         report
     }

@@ -22,8 +22,8 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
+use treekeeper_model::{Revision, phrase};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 
@@ -133,7 +133,7 @@ impl Fleet {
             .filter_map(|(source, _)| source.fetched().failure);
         let mut report = FleetReport {
             problems: failures
-                .map(|(since, it)| format!("git fetch has been failing since {since}: {}", it.message))
+                .map(|(since, it)| phrase!("git fetch has been failing since {}: {}", since, it.message))
                 .collect(),
             ..FleetReport::of(&facts, &statuses, Timestamp::now())
         };

@@ -32,7 +32,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             };
             Some(Note {
                 commit: Some(verdict.commit.to_string()),
-                ..Note::new(kind, verdict.sentence() + ".")
+                ..Note::new(kind, verdict.sentence().words("."))
             })
         }
         // Only the conditions know whether a refusal has kept a commit from the cluster.
@@ -105,7 +105,7 @@ fn of_receipt(receipt: &Receipt) -> Option<Note> {
     let ending = Attempt::of(receipt, Command::Serve);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());
-    let reason = ending.reasons.first().map_or("", String::as_str);
+    let reason = ending.reasons.first().map_or("", |reason| reason);
     let (kind, text) = match &receipt.outcome {
         Outcome::InSync | Outcome::Planned => return None,
         Outcome::Applied => {

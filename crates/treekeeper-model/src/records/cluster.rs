@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use crate::{
-    ClusterVersion, DataVersion, NodeData, Observed, Properties, RecordFault, Revision, Text, Value,
+    ClusterVersion, DataVersion, NodeData, Observed, Phrase, Properties, RecordFault, Revision, Text, Value,
     ZnodePath, Zxid, decode, encode,
 };
 
@@ -35,7 +35,7 @@ pub use state::{
     ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, PauseNote, Phase, Pin, RanBefore,
     STATE_SCHEMA, StateNode, StateReading, UsedAllowances,
 };
-pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote, hold_origin};
+pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, HEALTH_CHECK, StopNote, hold_origin};
 
 /// The parent of treekeeper's own znodes.
 pub const OWN_PATH: &str = "/treekeeper";
@@ -239,7 +239,7 @@ pub struct OwnNodes<'a> {
 
 impl ClusterReading {
     /// Returns who has paused the hosts, when and why, if that is recorded; safe to print.
-    pub fn pause_origin(&self) -> Option<String> {
+    pub fn pause_origin(&self) -> Option<Phrase> {
         let note = self.pause_note()?;
         Some(hold_origin(&note.by, &note.at, note.reason.as_deref()))
     }

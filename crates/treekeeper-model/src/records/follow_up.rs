@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
 use super::skipped::SkippedReplicas;
-use crate::{NAMED_BRIEF_MAX, Observed, RecordFault, Revision, ZnodePath, listed, printable};
+use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
 
 /// The path prefix of all follow-up znodes.
 pub const FOLLOW_UP_PREFIX: &str = "/treekeeper/follow-up-";
@@ -377,16 +377,17 @@ impl FollowUps {
     }
 
     /// Returns a sentence about the pending steps, unless only the refusal of the commit `failed` remains.
-    pub fn due(&self, failed: Option<&Revision>) -> Option<String> {
+    pub fn due(&self, failed: Option<&Revision>) -> Option<Phrase> {
         let owed = match self.owed.known() {
             Ok(owed) => owed.as_ref()?,
             Err(RecordFault::Damaged(path, _)) => {
                 let path = printable(path.as_str());
-                return Some(format!(
-                    "{path} contains a step that this release does not support"
+                return Some(phrase!(
+                    "{} contains a step that this release does not support",
+                    path
                 ));
             }
-            Err(denied) => return Some(denied.to_string()),
+            Err(denied) => return Some(denied.to_string().into()),
         };
         if failed.is_some() && owed.refused() == failed {
             return None;
@@ -400,11 +401,12 @@ impl FollowUps {
             } else {
                 ""
             };
-            format!(": {}{end}", printable(&attempt.reason))
+            phrase!(": {}{}", Phrase::quotation(&attempt.reason).printable(), end)
         });
-        Some(format!(
-            "{} {verb} owed{}",
+        Some(phrase!(
+            "{} {} owed{}",
             listed(&names, NAMED_BRIEF_MAX),
+            verb,
             why.unwrap_or_default()
         ))
     }

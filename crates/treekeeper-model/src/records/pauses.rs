@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fleet_stop::FleetStop;
 use super::rewind::REWOUND;
-use crate::{ZnodePath, printable, utc};
+use crate::{Phrase, ZnodePath, phrase, printable};
 
 /// The znode that stores the pauses.
 pub const PAUSES_PATH: &str = "/treekeeper/pauses";
@@ -126,27 +126,27 @@ impl Pause {
         let (what, are) = self.what();
         match self.hold.until() {
             Some(until) if until <= now => printable(&format!("{what} {are} no longer paused.")).into_owned(),
-            _ => self.reported(),
+            _ => self.reported().into(),
         }
     }
 
     /// Describes the paused activity, the end, the author and the reason in one sentence; safe to print.
-    pub fn reported(&self) -> String {
+    pub fn reported(&self) -> Phrase {
         let (what, are) = self.what();
         let details = self.details();
-        printable(&format!("{what} {are} paused {details}.")).into_owned()
+        phrase!("{} {} paused {}.", what, are, details).printable()
     }
 
     /// Describes the pause as a line of a list.
-    pub fn line(&self) -> String {
-        format!("{} {}", self.scope(), self.origin())
+    pub fn line(&self) -> Phrase {
+        phrase!("{} {}", self.scope(), self.origin())
     }
 
     /// Describes the paused activity and the end, in lower case; safe to print.
-    pub fn scope(&self) -> String {
+    pub fn scope(&self) -> Phrase {
         let (what, _) = self.what();
         let (first, rest) = what.split_at(1);
-        printable(&format!("{}{rest} until {}", first.to_lowercase(), self.end())).into_owned()
+        phrase!("{}{} until {}", first.to_lowercase(), rest, self.end()).printable()
     }
 
     /// Returns the subject and the verb of the description.
@@ -160,28 +160,22 @@ impl Pause {
     }
 
     /// Describes the end and the origin of the pause; safe to print.
-    pub fn details(&self) -> String {
-        format!("until {} {}", self.end(), self.origin())
+    pub fn details(&self) -> Phrase {
+        phrase!("until {} {}", self.end(), self.origin())
     }
 
-    fn end(&self) -> String {
+    fn end(&self) -> Phrase {
         match self.hold.until() {
-            Some(until) if until == UNTIL_RESUMED => "further notice".to_owned(),
-            Some(until) => utc(until),
-            None => "the next sync".to_owned(),
+            Some(until) if until == UNTIL_RESUMED => "further notice".into(),
+            Some(until) => phrase!("{}", until),
+            None => "the next sync".into(),
         }
     }
 
     /// Describes the author, the start and the reason, as the words after the end; safe to print.
-    pub fn origin(&self) -> String {
-        let why = self.reason.as_ref().map(|reason| format!(": {reason}"));
-        printable(&format!(
-            "(by {} since {}){}",
-            self.by,
-            utc(self.at),
-            why.unwrap_or_default()
-        ))
-        .into_owned()
+    pub fn origin(&self) -> Phrase {
+        let why = self.reason.as_ref().map(|reason| phrase!(": {}", reason));
+        phrase!("(by {} since {}){}", self.by, self.at, why.unwrap_or_default()).printable()
     }
 }
 
@@ -371,8 +365,8 @@ mod tests {
         assert_eq!(pauses.heal_paused_paths(at(49)), [ZnodePath::fixed("/a")]);
         assert_eq!(pauses.heal_paused_paths(at(50)), []);
         assert_eq!(pauses.with(heal(None, 99), at(80)).operator_pause_count(), 2);
-        let said: Vec<String> = pauses.lasting(at(1)).map(Pause::reported).collect();
-        insta::assert_snapshot!(said.join("\n"), @"
+        let said: Vec<Phrase> = pauses.lasting(at(1)).map(Pause::reported).collect();
+        insta::assert_snapshot!(Phrase::joined(&said, "\n"), @"
         Automatic syncs are paused until 1970-01-01T00:01:40Z (by jim since 1970-01-01T00:00:00Z): a drill.
         Self-healing of /a is paused until 1970-01-01T00:00:50Z (by jim since 1970-01-01T00:00:00Z): a drill.
         Self-healing is paused until 1970-01-01T00:01:10Z (by jim since 1970-01-01T00:00:00Z): a drill.

@@ -1,13 +1,16 @@
-//! Text that suggests commands. The commands stay data until a front end adds its reader's options and prints them.
+//! Text whose commands, commits, times and quotations stay data, so that each front end can render them in its own way.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::ops::Deref;
 
+use jiff::Timestamp;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::printable::printable;
-use super::spelling::shell_word;
+use super::spelling::{shell_word, utc};
 
 /// Builds a [`Phrase`] from a literal template and the values of its `{}`.
 #[macro_export]
@@ -18,17 +21,40 @@ macro_rules! phrase {
 }
 
 /// The arguments of a treekeeper command. `Display` writes it for a shell, safe to print.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct CommandLine(pub Vec<String>);
 
 /// A text and the commands in it. As a string, it has them in backticks and without a reader's options.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(inline)]
 pub struct Phrase {
     text: String,
+    /// The offset and the kind of each stretch of the text.
     #[serde(skip)]
-    commands: Vec<CommandSpan>,
+    spans: Vec<(usize, SpanKind)>,
+}
+
+/// The kind of a stretch of a phrase.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SpanKind {
+    Words,
+    /// A command, and the least role that may run it through a daemon, if that is known.
+    Command(CommandLine, Option<String>),
+    /// The short form of this commit id.
+    Commit(String),
+    /// A time in RFC 3339.
+    Time,
+    /// The error of another program, which a screen shows once and may abridge.
+    Quotation,
+}
+
+/// A commit in a text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitSpan {
+    /// The offset of its short id, in bytes.
+    at: usize,
+    pub id: String,
 }
 
 /// A command in a text.
@@ -83,13 +109,14 @@ impl Display for CommandLine {
 impl Phrase {
     /// Returns a template with its `{}` filled in. Only the template, which is our own, can begin or end a command;
     /// within one, a value is exactly one argument.
-    pub fn filled(template: &'static str, values: &[&dyn Display]) -> Phrase {
+    pub fn filled(template: &'static str, values: &[&dyn Fragment]) -> Phrase {
         let mut values = values.iter();
         let mut fill = |text: &str| {
             let mut pieces = text.split("{}");
-            let first = pieces.next().unwrap_or_default().to_owned();
-            pieces.fold(first, |text, piece| {
-                text + &values.next().map_or("{}".to_owned(), ToString::to_string) + piece
+            let first = Phrase::default().words(pieces.next().unwrap_or_default());
+            pieces.fold(first, |phrase, piece| match values.next() {
+                Some(value) => value.append_to(phrase).words(piece),
+                None => phrase.words("{}").words(piece),
             })
         };
 
@@ -98,98 +125,211 @@ impl Phrase {
         while let Some((before, opened)) = rest.split_once("`treekeeper ")
             && let Some((words, after)) = opened.split_once('`')
         {
-            phrase = phrase
-                .words(&fill(before))
-                .command(CommandLine(words.split(' ').map(&mut fill).collect()));
+            phrase = phrase.then(&fill(before));
+            phrase = phrase.command(CommandLine(
+                words.split(' ').map(|word| fill(word).text).collect(),
+            ));
             rest = after;
         }
-        phrase.words(&fill(rest))
+        phrase.then(&fill(rest))
     }
 
-    /// Returns a phrase that was stored or received.
-    pub fn with_spans(text: String, commands: Vec<CommandSpan>) -> Phrase {
-        Phrase { text, commands }
+    /// Returns the short id of a commit.
+    pub fn commit(id: &str) -> Phrase {
+        Phrase::default().with(&format!("{id:.12}"), SpanKind::Commit(id.to_owned()))
+    }
+
+    /// Returns a time that is written as RFC 3339.
+    pub fn time(time: &str) -> Phrase {
+        Phrase::default().with(time, SpanKind::Time)
+    }
+
+    /// Returns the error of another program, or a stored reason that may contain one.
+    pub fn quotation(text: &str) -> Phrase {
+        let (quoted, full_stop) = text.split_at(text.trim_end_matches('.').len());
+        Phrase::default()
+            .with(quoted, SpanKind::Quotation)
+            .words(full_stop)
+    }
+
+    /// Returns a phrase that was stored or received. A span that does not match its text is ignored.
+    pub fn restored(text: &str, commands: &[CommandSpan], commits: &[CommitSpan]) -> Phrase {
+        let commands = commands.iter().map(|span| {
+            let command = Phrase::default().command(span.arguments.clone());
+            (
+                span.at,
+                span.role
+                    .iter()
+                    .fold(command, |command, role| command.needing(role)),
+            )
+        });
+        let commits = commits.iter().map(|span| (span.at, Phrase::commit(&span.id)));
+
+        let mut phrase = Phrase::default();
+        for (at, piece) in BTreeMap::from_iter(commands.chain(commits)) {
+            if let Some(words) = text.get(phrase.len()..at)
+                && text[at..].starts_with(&piece.text)
+            {
+                phrase = phrase.words(words).then(&piece);
+            }
+        }
+        let rest = &text[phrase.len()..];
+        phrase.words(rest)
     }
 
     /// Returns the places of the commands, for storing them beside the text.
-    pub fn spans(&self) -> &[CommandSpan] {
-        &self.commands
+    pub fn commands(&self) -> Vec<CommandSpan> {
+        let command = |(at, span): &(usize, SpanKind)| match span.clone() {
+            SpanKind::Command(arguments, role) => Some(CommandSpan {
+                at: *at,
+                arguments,
+                role,
+            }),
+            _ => None,
+        };
+        self.spans.iter().filter_map(command).collect()
     }
 
-    /// Appends plain text.
-    pub fn words(mut self, text: &str) -> Phrase {
+    /// Returns the places of the commits, for storing them beside the text.
+    pub fn commits(&self) -> Vec<CommitSpan> {
+        let commit = |(at, span): &(usize, SpanKind)| match span.clone() {
+            SpanKind::Commit(id) => Some(CommitSpan { at: *at, id }),
+            _ => None,
+        };
+        self.spans.iter().filter_map(commit).collect()
+    }
+
+    /// Appends a stretch of text.
+    pub fn with(mut self, text: &str, span: SpanKind) -> Phrase {
+        let continues = span == SpanKind::Words && matches!(self.spans.last(), Some((_, SpanKind::Words)));
+        if !text.is_empty() && !continues {
+            self.spans.push((self.text.len(), span));
+        }
         self.text += text;
         self
     }
 
-    /// Appends a command.
-    pub fn command(mut self, arguments: CommandLine) -> Phrase {
-        let at = self.text.len();
-        self.text += &format!("`{arguments}`");
-        self.commands.push(CommandSpan {
-            at,
-            arguments,
-            role: None,
-        });
-        self
+    /// Appends plain text.
+    pub fn words(self, text: &str) -> Phrase {
+        self.with(text, SpanKind::Words)
     }
 
-    /// Records the role that the last command needs.
+    /// Appends a command.
+    pub fn command(self, arguments: CommandLine) -> Phrase {
+        self.with(&format!("`{arguments}`"), SpanKind::Command(arguments, None))
+    }
+
+    /// Records the role that the command at the end needs.
     pub fn needing(mut self, role: &str) -> Phrase {
-        if let Some(last) = self.commands.last_mut() {
-            last.role = Some(role.to_owned());
+        if let Some((_, SpanKind::Command(_, needed))) = self.spans.last_mut() {
+            *needed = Some(role.to_owned());
         }
         self
     }
 
     /// Appends another phrase.
     pub fn then(self, other: &Phrase) -> Phrase {
-        self.then_mapped(other, CommandLine::clone, |_, _| None)
+        let pieces = other.pieces();
+        pieces.fold(self, |phrase, (text, span)| phrase.with(text, span.clone()))
     }
 
-    /// Appends another phrase, with each of its commands changed, and followed by the `note` on it and its role.
-    pub fn then_mapped(
-        mut self,
-        other: &Phrase,
-        change: impl Fn(&CommandLine) -> CommandLine,
-        note: impl Fn(&CommandLine, Option<&str>) -> Option<String>,
-    ) -> Phrase {
-        for (words, span) in other.spanned_parts() {
-            self = self.words(words);
-            let Some(span) = span else { continue };
-            self = self.command(change(&span.arguments));
-            self = match (note(&span.arguments, span.role.as_deref()), &span.role) {
-                (Some(note), _) => self.words(&format!(" ({note})")),
-                (None, Some(role)) => self.needing(role),
-                (None, None) => self,
-            };
+    /// Returns phrases with a separator between them.
+    pub fn joined<'a>(phrases: impl IntoIterator<Item = &'a Phrase>, separator: &str) -> Phrase {
+        let phrases = phrases.into_iter().cloned();
+        let joined = phrases.reduce(|all, next| all.words(separator).then(&next));
+        joined.unwrap_or_default()
+    }
+
+    /// Returns each stretch of the text with its kind.
+    pub fn pieces(&self) -> impl Iterator<Item = (&str, &SpanKind)> {
+        let ends = self
+            .spans
+            .iter()
+            .skip(1)
+            .map(|(at, _)| *at)
+            .chain([self.text.len()]);
+        let spans = self.spans.iter().zip(ends);
+        spans.map(|((at, span), end)| (&self.text[*at..end], span))
+    }
+
+    /// Returns the phrase with each stretch replaced for which `replacement` has a phrase.
+    pub fn replacing(&self, mut replacement: impl FnMut(&str, &SpanKind) -> Option<Phrase>) -> Phrase {
+        self.pieces().fold(Phrase::default(), |phrase, (text, span)| {
+            match replacement(text, span) {
+                Some(other) => phrase.then(&other),
+                None => phrase.with(text, span.clone()),
+            }
+        })
+    }
+
+    /// Returns the phrase with its unprintable characters escaped.
+    pub fn printable(&self) -> Phrase {
+        self.replacing(|text, span| Some(Phrase::default().with(&printable(text), span.clone())))
+    }
+
+    /// Returns the first bytes of the phrase. A stretch that is cut becomes plain text.
+    pub fn truncated(&self, bytes: usize) -> Phrase {
+        self.pieces().fold(Phrase::default(), |phrase, (text, span)| {
+            match text.get(..bytes - phrase.len()) {
+                Some(start) if start != text => phrase.words(start),
+                _ => phrase.with(text, span.clone()),
+            }
+        })
+    }
+
+    /// Returns the phrase without these characters at its end.
+    pub fn without_ending(&self, characters: &[char]) -> Phrase {
+        self.truncated(self.trim_end_matches(characters).len())
+    }
+
+    /// Returns the phrase with exactly one full stop at its end.
+    pub fn with_full_stop(&self) -> Phrase {
+        self.without_ending(&['.']).words(".")
+    }
+
+    /// Capitalizes the phrase, unless it starts with something other than a plain word, such as a commit id.
+    pub fn capitalized(mut self) -> Phrase {
+        let word = self.text.split(' ').next().unwrap_or_default();
+        // A stored reason can begin with a short id.
+        let is_word = word.bytes().all(|byte| byte.is_ascii_lowercase()) && word.len() != 12;
+        if is_word && let Some(initial) = self.text.get_mut(..1) {
+            initial.make_ascii_uppercase();
         }
         self
     }
+}
 
-    /// Returns each stretch of plain text with the command that follows it.
-    pub fn parts(&self) -> Vec<(&str, Option<&CommandLine>)> {
-        let parts = self.spanned_parts().into_iter();
-        parts
-            .map(|(words, span)| (words, span.map(|span| &span.arguments)))
-            .collect()
+/// A value that [`phrase!`] can insert.
+pub trait Fragment: Display {
+    /// Appends the value, by default as plain text.
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        phrase.words(&self.to_string())
     }
+}
 
-    fn spanned_parts(&self) -> Vec<(&str, Option<&CommandSpan>)> {
-        let mut parts = Vec::new();
-        let mut done = 0;
-        for span @ CommandSpan { at, arguments, .. } in &self.commands {
-            // A stored span may not match its text.
-            let spelled = format!("`{arguments}`");
-            if let Some(words) = self.text.get(done..*at)
-                && self.text[*at..].starts_with(&spelled)
-            {
-                parts.push((words, Some(span)));
-                done = at + spelled.len();
-            }
-        }
-        parts.push((&self.text[done..], None));
-        parts
+impl Fragment for str {}
+impl Fragment for String {}
+impl Fragment for Cow<'_, str> {}
+impl Fragment for std::path::Display<'_> {}
+impl Fragment for usize {}
+impl Fragment for u32 {}
+impl Fragment for u64 {}
+
+impl<T: Fragment + ?Sized> Fragment for &T {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        T::append_to(self, phrase)
+    }
+}
+
+impl Fragment for Phrase {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        phrase.then(self)
+    }
+}
+
+impl Fragment for Timestamp {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        phrase.with(&utc(*self), SpanKind::Time)
     }
 }
 
@@ -202,7 +342,25 @@ impl From<&'static str> for Phrase {
 impl From<String> for Phrase {
     /// Returns plain text, which may quote anything.
     fn from(text: String) -> Phrase {
-        Phrase::with_spans(text, Vec::new())
+        Phrase::default().words(&text)
+    }
+}
+
+impl PartialEq<&str> for Phrase {
+    fn eq(&self, text: &&str) -> bool {
+        self.text == *text
+    }
+}
+
+impl From<Phrase> for String {
+    fn from(phrase: Phrase) -> String {
+        phrase.text
+    }
+}
+
+impl<'de> Deserialize<'de> for Phrase {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Phrase, D::Error> {
+        String::deserialize(deserializer).map(Phrase::from)
     }
 }
 
@@ -216,7 +374,7 @@ impl Deref for Phrase {
 
 impl Display for Phrase {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)
+        formatter.pad(&self.text)
     }
 }
 
@@ -231,8 +389,10 @@ mod tests {
             "`treekeeper stop` {}",
             "/a`b c"
         );
-        let completed =
-            Phrase::default().then_mapped(&phrase, |command| command.clone().with("-v"), |_, _| None);
+        let completed = phrase.replacing(|_, span| match span {
+            SpanKind::Command(command, _) => Some(Phrase::default().command(command.clone().with("-v"))),
+            _ => None,
+        });
         assert_eq!(
             &*completed,
             "`treekeeper stop` {} has it: `treekeeper blame '/a`b c' -v`."
@@ -241,12 +401,27 @@ mod tests {
 
     #[test]
     fn a_span_that_does_not_match_its_text_is_ignored() {
-        let spans = phrase!("a`treekeeper stop`").spans().to_vec();
-        for text in ["", "ä", "a`treekeeper sync`"] {
-            assert_eq!(
-                Phrase::with_spans(text.to_owned(), spans.clone()).parts(),
-                [(text, None)]
-            );
+        let phrase = phrase!("{}`treekeeper stop`", Phrase::commit("0123456789abcdef"));
+        let restored = |text: &str| Phrase::restored(text, &phrase.commands(), &phrase.commits());
+        assert_eq!(restored(&phrase), phrase);
+        for text in ["", "ääääääää", "a123456789ab`treekeeper sync`"] {
+            assert_eq!(restored(text), Phrase::from(text.to_owned()));
         }
+    }
+
+    #[test]
+    fn spans_survive_nesting_and_truncation() {
+        let error = Phrase::quotation("no space at 2026-01-05T09:00:00Z.");
+        let phrase = phrase!("failed at {}: {}", Timestamp::UNIX_EPOCH, error).capitalized();
+        assert_eq!(
+            Vec::from_iter(phrase.without_ending(&['.']).pieces()),
+            [
+                ("Failed at ", &SpanKind::Words),
+                ("1970-01-01T00:00:00Z", &SpanKind::Time),
+                (": ", &SpanKind::Words),
+                ("no space at 2026-01-05T09:00:00Z", &SpanKind::Quotation),
+            ]
+        );
+        assert_eq!(phrase.truncated(14), Phrase::from("Failed at 1970"));
     }
 }

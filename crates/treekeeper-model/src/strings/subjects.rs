@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::printable;
+use crate::{Phrase, SpanKind, printable};
 
 /// The most characters of a subject that a message shows.
 const SUBJECT_CHARACTERS_MAX: usize = 50;
@@ -31,6 +31,15 @@ impl Subjects {
     /// Returns the short id of a commit, with its subject if that is known; safe to print.
     pub fn name(&self, id: &str) -> String {
         named_commit(id, self.0.get(id).map(String::as_str))
+    }
+
+    /// Returns a phrase in which the first mention of each commit has its subject.
+    pub fn added_to(&self, phrase: &Phrase) -> Phrase {
+        let mut unnamed = self.0.clone();
+        phrase.replacing(|_, kind| match kind {
+            SpanKind::Commit(id) => Some(named_commit(id, Some(&unnamed.remove(id)?)).into()),
+            _ => None,
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::de::{Deserializer, Error, Unexpected};
 use serde::{Deserialize, Serialize};
 
-use crate::Value;
+use crate::{Fragment, Phrase, Value};
 
 /// A git commit id: 40 or 64 lower-case hexadecimal digits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
@@ -42,6 +42,21 @@ impl Revision {
     /// Returns all digits.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+}
+
+impl Fragment for Revision {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        phrase.then(&Phrase::commit(&self.0))
+    }
+}
+
+impl Fragment for ClusterVersion {
+    fn append_to(&self, phrase: Phrase) -> Phrase {
+        match self.revision() {
+            Some(revision) => revision.append_to(phrase),
+            None => phrase.words(&self.to_string()),
+        }
     }
 }
 

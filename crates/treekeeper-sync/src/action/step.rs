@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{Revision, ZnodePath};
+use treekeeper_model::{Phrase, Revision, ZnodePath, phrase};
 
 use super::{Action, Overrides, RollbackBody};
 use crate::access::Role;
@@ -135,17 +135,14 @@ impl Step {
         self.run().map_or(Role::Viewer, Action::role)
     }
 
-    /// Describes the step and its consequences, with `name` for its commit.
-    pub fn description(&self, name: impl Fn(&str) -> String) -> String {
-        let mut text = self.text.clone();
-        if let Some(commit) = &self.commit {
-            text += &format!(" {}", name(commit.as_str()));
-        }
-        match self.consequences.split_last() {
-            Some((only, [])) => text += &format!(", which {only}"),
-            Some((last, others)) => text += &format!(", which {} and {last}", others.join(", ")),
-            None => {}
-        }
-        text
+    /// Describes the step and its consequences.
+    pub fn description(&self) -> Phrase {
+        let commit = self.commit.as_ref().map(|commit| phrase!(" {}", commit));
+        let consequences = match self.consequences.split_last() {
+            Some((only, [])) => format!(", which {only}"),
+            Some((last, others)) => format!(", which {} and {last}", others.join(", ")),
+            None => String::new(),
+        };
+        phrase!("{}{}{}", self.text, commit.unwrap_or_default(), consequences)
     }
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Intent, RecordFault, Revision, Zxid, history};
+use treekeeper_model::{Intent, Phrase, RecordFault, Revision, Zxid, history, phrase};
 
 use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};
@@ -61,7 +61,7 @@ pub struct Admission {
 pub struct Withheld {
     pub commit: Revision,
     /// The reason; safe to print.
-    pub why: String,
+    pub why: Phrase,
     pub lift: LiftBlocker,
 }
 
@@ -79,7 +79,7 @@ impl Admission {
         let current = reading.current();
         let refused = |why: &str| Withheld {
             commit: commit.clone(),
-            why: why.to_owned(),
+            why: why.to_owned().into(),
             lift: LiftBlocker::Promotion(None),
         };
 
@@ -130,8 +130,9 @@ impl Admission {
                 }
                 let why = self.inherited_failure(reading, recurrences, digest)?;
                 Some(Withheld {
+                    commit: commit.clone(),
+                    why,
                     lift: LiftBlocker::FailedCommit,
-                    ..refused(&why)
                 })
             };
 
@@ -165,7 +166,7 @@ impl Admission {
         reading: &ClusterReading,
         recurrences: &[Recurrence],
         digest: impl Fn() -> Option<String>,
-    ) -> Option<String> {
+    ) -> Option<Phrase> {
         let whole = recurrences.iter().find(|recurrence| recurrence.is_whole);
         if !self.failed_trees.is_empty()
             && let Some(digest) = digest()
@@ -174,16 +175,17 @@ impl Admission {
                 .iter()
                 .find(|(_, tree)| digest.starts_with(tree))
         {
-            let cause = whole.map(|whole| format!(" with {}", whole.description()));
-            return Some(format!(
-                "the commit has the same tree as {failed:.12}, which failed here{}",
+            let cause = whole.map(|whole| phrase!(" with {}", whole.description()));
+            return Some(phrase!(
+                "the commit has the same tree as {}, which failed here{}",
+                failed,
                 cause.unwrap_or_default()
             ));
         }
         if self.holds_undone
             && let Some(whole) = whole
         {
-            return Some(format!(
+            return Some(phrase!(
                 "the commit still contains {}, which failed here",
                 whole.description()
             ));
@@ -191,7 +193,7 @@ impl Admission {
 
         let replaced = self.admitted_at.as_ref()?;
         (reading.is_rolled_back() && reading.pin().is_none() && reading.current().as_ref() != Some(replaced))
-            .then(|| format!("{replaced:.12} was rolled back during this sync"))
+            .then(|| phrase!("{} was rolled back during this sync", replaced))
     }
 }
 
@@ -206,7 +208,7 @@ pub fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option
             .is_some_and(|state| state.to.as_ref() == Some(commit));
     (!is_there).then(|| Withheld {
         commit: commit.clone(),
-        why: "the commit was replaced during this heal".to_owned(),
+        why: "the commit was replaced during this heal".into(),
         lift: LiftBlocker::FailedCommit,
     })
 }

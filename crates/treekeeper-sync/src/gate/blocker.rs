@@ -5,8 +5,9 @@ use treekeeper_model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin}
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::remedy::{LiftBlocker, Remedy};
-use treekeeper_model::{ClusterVersion, Revision, ZnodePath, listed, printable};
+use treekeeper_model::{ClusterVersion, Phrase, Revision, ZnodePath, listed, phrase, printable};
 
+use super::hosts::missing;
 use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
 use crate::plan::acls::AclFault;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
@@ -16,10 +17,10 @@ use crate::solr::{BrokenConfigset, SchemaFinding};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Blocker {
     /// An operator, or an agent, stopped the cluster.
-    #[error("the cluster is stopped{}", stop(note.as_deref(), *since))]
+    #[error("{}", self.phrase())]
     Stopped {
         /// By whom, since when and why, if treekeeper's own `stop` was used; safe to print.
-        note: Option<String>,
+        note: Option<Phrase>,
         /// When `/hosts` was last written, if that was read; in whole seconds.
         since: Option<Timestamp>,
         /// The hosts that report an error, as far as they were read.
@@ -47,14 +48,14 @@ pub enum Blocker {
     #[error("{0}")]
     Absent(Absence),
     /// The deployed commit is not an ancestor of the new one.
-    #[error("{}", history(*relation, deployed, target))]
+    #[error("{}", self.phrase())]
     History {
         relation: Relation,
         deployed: Revision,
         target: Revision,
     },
     /// The followed branch has diverged from the commit that was deployed from it.
-    #[error("history was rewritten: {target:.12} does not descend from the deployed commit {deployed:.12}")]
+    #[error("{}", self.phrase())]
     Rewritten { deployed: Revision, target: Revision },
     /// The tree was deployed from another repository.
     #[error(
@@ -79,7 +80,7 @@ pub enum Blocker {
         ours: Meaning,
     },
     /// The cluster is held at a commit.
-    #[error("the cluster is pinned {}", pin.reported())]
+    #[error("{}", self.phrase())]
     Pinned { pin: Pin },
     /// The syncer before used another lock, so that the two would not exclude each other.
     #[error("earlier syncs of this tree used {}, but this sync would use {}", recorded.locks(), ours.locks())]
@@ -219,11 +220,11 @@ fn others(more: usize) -> String {
     }
 }
 
-fn stop(note: Option<&str>, since: Option<Timestamp>) -> String {
+fn stop(note: Option<&Phrase>, since: Option<Timestamp>) -> Phrase {
     match (note, since) {
-        (Some(note), _) => format!(" {note}"),
-        (None, Some(since)) => format!(" since {since} (by a host or a manual edit)"),
-        (None, None) => " (by a host or a manual edit)".to_owned(),
+        (Some(note), _) => phrase!(" {}", note),
+        (None, Some(since)) => phrase!(" since {} (by a host or a manual edit)", since),
+        (None, None) => " (by a host or a manual edit)".into(),
     }
 }
 
@@ -231,19 +232,46 @@ fn shown(version: Option<&ClusterVersion>) -> String {
     version.map_or_else(|| "no version".to_owned(), ToString::to_string)
 }
 
-fn history(relation: Relation, deployed: &Revision, target: &Revision) -> String {
+fn history(relation: Relation, deployed: &Revision, target: &Revision) -> Phrase {
     match relation {
-        Relation::Backward => format!("{target:.12} is older than the deployed commit {deployed:.12}"),
+        Relation::Backward => phrase!("{} is older than the deployed commit {}", target, deployed),
         Relation::Unknown => {
-            format!("the deployed commit {deployed:.12} is not in the repository")
+            phrase!("the deployed commit {} is not in the repository", deployed)
         }
         Relation::Diverged | Relation::Same | Relation::Forward => {
-            format!("{target:.12} is behind: it does not contain the deployed commit {deployed:.12}")
+            phrase!(
+                "{} is behind: it does not contain the deployed commit {}",
+                target,
+                deployed
+            )
         }
     }
 }
 
 impl Blocker {
+    /// Returns the description with its commits and times as data.
+    pub fn phrase(&self) -> Phrase {
+        match self {
+            Blocker::Stopped { note, since, .. } => {
+                phrase!("the cluster is stopped{}", stop(note.as_ref(), *since))
+            }
+            Blocker::Absent(Absence::Missing(hosts)) => missing(hosts),
+            Blocker::History {
+                relation,
+                deployed,
+                target,
+            } => history(*relation, deployed, target),
+            Blocker::Rewritten { deployed, target } => phrase!(
+                "history was rewritten: {} does not descend from the deployed commit {}",
+                target,
+                deployed
+            ),
+            Blocker::Pinned { pin } => phrase!("the cluster is pinned {}", pin.reported()),
+            Blocker::Withheld(withheld) => withheld.why.clone(),
+            _ => self.to_string().into(),
+        }
+    }
+
     /// Returns the code for `explain`.
     pub fn code(&self) -> Code {
         match self {

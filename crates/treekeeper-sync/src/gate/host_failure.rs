@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, LastDeploy};
-use treekeeper_model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::{ClusterVersion, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 
 use super::{Absence, HostRules};
 
@@ -79,13 +79,14 @@ impl HostFailure {
     }
 
     /// Describes the failure as that of the hosts.
-    pub fn of_hosts(&self) -> String {
+    pub fn of_hosts(&self) -> Phrase {
         let noun = if self.hosts.len() == 1 { "host" } else { "hosts" };
-        format!(
-            "{noun} {} cannot deploy {:.12}: {}",
+        phrase!(
+            "{} {} cannot deploy {}: {}",
+            noun,
             listed(&self.hosts, NAMED_MAX),
             self.commit,
-            self.error
+            Phrase::quotation(&self.error)
         )
     }
 

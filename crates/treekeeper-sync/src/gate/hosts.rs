@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, Rollout, RosterEntry};
-use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::{NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 
 /// The configured rules about hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub enum Absence {
 pub struct MissingHost {
     pub name: String,
     /// Since when the host is missing, as [`RosterEntry::absence`] describes it.
-    pub absence: String,
+    pub absence: Phrase,
     /// Whether the host is on the roster: only then can an operator remove it.
     pub is_remembered: bool,
 }
@@ -68,10 +68,10 @@ impl Absence {
     }
 }
 
-fn missing(hosts: &[MissingHost]) -> String {
+pub(super) fn missing(hosts: &[MissingHost]) -> Phrase {
     match hosts {
-        [host] => format!("host {} is {}", host.name, host.absence),
-        hosts => format!("{} hosts are missing", hosts.len()),
+        [host] => phrase!("host {} is {}", host.name, host.absence),
+        hosts => phrase!("{} hosts are missing", hosts.len()),
     }
 }
 

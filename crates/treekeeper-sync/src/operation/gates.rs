@@ -87,7 +87,7 @@ pub async fn check_pauses(
     match automatic.refusal(&commit, &reading.cluster, &pauses) {
         Some(why) => Err(Blocker::Withheld(Withheld {
             commit,
-            why: why.to_owned(),
+            why: why.to_owned().into(),
             lift: LiftBlocker::Pause,
         })
         .into()),

@@ -15,7 +15,7 @@ pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{NAMED_MAX, Text, Value, ZnodePath, decode, listed, utc};
+use treekeeper_model::{NAMED_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase, utc};
 
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,
@@ -418,7 +418,7 @@ impl<S: LineSink> Display<'_, S> {
         }
 
         let last_write = self.options.last_writes.get(place).copied().flatten();
-        let written = last_write.map(last_write_text).unwrap_or_default();
+        let written = last_write.map_or(String::new(), |write| format!("  ({})", write.phrase()));
         let name = escaped(change.path().as_str());
         let path = format!("{name}{written}");
         let mut view = self
@@ -504,9 +504,10 @@ impl<S: LineSink> Display<'_, S> {
     }
 }
 
-/// Returns when a znode was last written, and by which transaction, as the end of a line.
-fn last_write_text(last_write: LastWrite) -> String {
-    let at = Timestamp::from_millisecond(last_write.mtime_ms).unwrap_or(Timestamp::UNIX_EPOCH);
-    let at = utc(at);
-    format!("  (written {at}, zxid 0x{:x})", last_write.mzxid.0)
+impl LastWrite {
+    /// Says when the znode was last written, and by which transaction.
+    pub fn phrase(self) -> Phrase {
+        let at = Timestamp::from_millisecond(self.mtime_ms).unwrap_or(Timestamp::UNIX_EPOCH);
+        phrase!("written {}, zxid {}", at, format!("{:#x}", self.mzxid.0))
+    }
 }

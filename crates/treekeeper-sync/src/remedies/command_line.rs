@@ -93,12 +93,7 @@ impl Step {
 
     /// Returns the description, followed by the command.
     pub fn phrase(&self) -> Phrase {
-        self.phrase_with(short_version)
-    }
-
-    /// Like [`Step::phrase`], with `name` for the commit.
-    pub fn phrase_with(&self, name: impl Fn(&str) -> String) -> Phrase {
-        let description = Phrase::from(self.description(name));
+        let description = self.description();
         match self.command() {
             Some(command) => description
                 .words(": ")

@@ -53,7 +53,7 @@ impl DaemonLog {
             Notice::Judged(verdict) if verdict.is_rejected() => say::warning(&verdict.sentence()),
             Notice::Judged(_) | Notice::RolledBack(_) | Notice::Withheld(..) if self.quiet => {}
             Notice::Withheld(commit, wait) => say::say(&format!("Holding back {commit:.12}: {wait}.")),
-            Notice::Judged(verdict) => say::say(&(verdict.sentence() + ".")),
+            Notice::Judged(verdict) => say::say(&verdict.sentence().words(".")),
             Notice::RolledBack(receipt) => {
                 say::lines(&summary::changes(receipt, summary::CHANGES_SHOWN_MAX));
                 say::lines(&ending::lines(receipt, Command::Serve));

@@ -76,7 +76,7 @@ impl<P: Process> Daemon<P> {
             }
             if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
-                self.known.heal_failure = ending.reasons.into_iter().next();
+                self.known.heal_failure = ending.reasons.into_iter().next().map(String::from);
                 self.heal_blockers = reasons::codes(&receipt);
             }
 

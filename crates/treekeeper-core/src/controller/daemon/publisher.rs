@@ -180,10 +180,10 @@ fn add_poll_blockers(health: &mut ClusterHealth, known: &StatusInputs, syncing: 
         // The reason of the stage comes first, if there is one.
         let first_own = usize::from(poll.codes.contains(&Code::PROMOTION));
         if let Some(reason) = poll.reasons.get(first_own) {
-            health.add_blocker(ClusterBlocker::Blocked, reason);
+            health.add_blocker(ClusterBlocker::Blocked, reason.clone());
         }
     }
     if syncing == Syncing::Manual {
-        health.add_blocker(ClusterBlocker::Paused, "syncs are manual");
+        health.add_blocker(ClusterBlocker::Paused, "syncs are manual".into());
     }
 }

@@ -193,7 +193,9 @@ impl<S: Service> Steps<'_, S> {
 fn without_attempt(ledger: &Ledger, stored: &FollowUps, receipt: &Receipt) -> FollowUpEnd {
     match (ledger.due_follow_ups(stored), ledger.current_verdict()) {
         (Some(due), _) => FollowUpEnd::Owed(due),
-        (None, Some(failed)) if stored.known_owed().is_some() => FollowUpEnd::Refused(failed.sentence()),
+        (None, Some(failed)) if stored.known_owed().is_some() => {
+            FollowUpEnd::Refused(failed.sentence().into())
+        }
         (None, _) => results::end_by_others(stored, receipt),
     }
 }

@@ -149,7 +149,7 @@ pub(super) async fn record(
     });
     Ok(match (worst, left.due(None)) {
         (Some(StepResult::Refused(reason)), _) => FollowUpEnd::Refused(failed.unwrap_or(reason)),
-        (_, Some(due)) => FollowUpEnd::Owed(due),
+        (_, Some(due)) => FollowUpEnd::Owed(due.into()),
         (_, None) => {
             if is_proven && let Some(commit) = &commit {
                 ledger::update(session, |ledger, _| ledger.note_loaded(commit)).await?;

@@ -147,7 +147,7 @@ impl<'a, S: Service> Watch<'a, S> {
             } else {
                 ""
             };
-            receipt.follow_up.end = FollowUpEnd::Refused(failed.sentence() + stopped);
+            receipt.follow_up.end = FollowUpEnd::Refused(failed.sentence().words(stopped).into());
         }
         Ok(())
     }

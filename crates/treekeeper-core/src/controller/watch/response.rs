@@ -253,7 +253,7 @@ impl<S: Service> Watch<'_, S> {
                 .intervene(
                     connection,
                     intervention::Command::Stop {
-                        reason: Some(failed.sentence_without_commits() + &why),
+                        reason: Some(failed.sentence_without_commits().words(&why).into()),
                     },
                     self.cancel,
                 )

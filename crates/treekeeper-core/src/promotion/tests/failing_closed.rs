@@ -78,7 +78,7 @@ fn commit_with_a_failed_tree_is_held_until_promoted_manually() {
 fn stop_during_the_health_period_holds_the_commit_and_its_tree() {
     let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
     give_tree(&mut facts, 0, ('3', '2'));
-    facts.members[0].health.trouble = Some((ClusterBlocker::Stopped, String::new()));
+    facts.members[0].health.trouble = Some((ClusterBlocker::Stopped, "".into()));
     for second in [0, 9_000] {
         assert_eq!(
             aims(&facts, second),

@@ -64,7 +64,7 @@ fn rollback_all_skips_a_cluster_while_it_is_stopped() {
         facts.failure_to_follow(&facts.members[1]).unwrap().cluster,
         "prod-2"
     );
-    facts.members[1].health.trouble = Some((ClusterBlocker::Stopped, String::new()));
+    facts.members[1].health.trouble = Some((ClusterBlocker::Stopped, "".into()));
     assert_eq!(facts.failure_to_follow(&facts.members[1]), None);
 }
 

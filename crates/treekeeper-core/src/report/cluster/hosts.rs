@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry, named_canaries};
-use treekeeper_model::{counted, printable, whole_seconds};
+use treekeeper_model::{Phrase, counted, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 use treekeeper_sync::gate::HostConvergence;
 
@@ -55,7 +55,7 @@ pub struct HostRow {
     pub drained: Option<String>,
     /// Since when the host is missing, as the end of a sentence; empty if it is online.
     #[serde(skip)]
-    absence: String,
+    absence: Phrase,
 }
 
 /// The progress of a rollout with canaries.
@@ -195,12 +195,12 @@ impl HostRow {
             drained: known
                 .and_then(|known| known.drained.as_ref())
                 .map(|drained| safe(&format!("by {} at {}", drained.by, drained.at))),
-            absence: String::new(),
+            absence: Phrase::default(),
         }
     }
 
     /// Returns since when the host is missing, as the end of a sentence; empty if it is online.
-    pub fn absence(&self) -> &str {
+    pub fn absence(&self) -> &Phrase {
         &self.absence
     }
 
@@ -224,7 +224,7 @@ impl HostRow {
         // A drained host is one that an operator has taken out of service.
         let state = match (self.state, &self.drained) {
             (HostState::Missing, Some(drained)) => format!("drained {drained}"),
-            (HostState::Missing, None) => self.absence.clone(),
+            (HostState::Missing, None) => self.absence.clone().into(),
             (state, drained) => {
                 let mut text = state.into_str().to_owned();
                 if let Some(distance) = self.distance() {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Phase};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{ClusterVersion, printable};
+use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 
 use self::sentence::sentence;
 use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
@@ -26,32 +26,31 @@ pub enum Rows {
     All,
 }
 
+/// A row of a status: its label, which is empty if it continues another row, and its text.
+pub(crate) type Row = (&'static str, Phrase);
+
 impl ReadingWithDrift {
     /// Summarizes the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
-    pub(crate) fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> Phrase {
         sentence(self.cluster(), self.convergence())
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`.
     pub(crate) fn rows(
         &self,
-        branch: Option<String>,
+        branch: Option<Row>,
         subjects: &Subjects,
         rows: Rows,
         now: Timestamp,
-    ) -> Vec<String> {
+    ) -> Vec<Row> {
         let cluster = &self.observation.cluster;
         let mut lines = Vec::new();
-        lines.extend(
-            self.after_sync
-                .sentences()
-                .map(|text| format!("reload    {text}")),
-        );
+        lines.extend(self.after_sync.sentences().map(|text| ("reload", text.into())));
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
             && (rows == Rows::All || self.names_another_version())
         {
-            lines.push(format!("version   {}", version.in_words()));
+            lines.push(("version", version.in_words().into()));
         }
         if let Some(state) = cluster.state.state() {
             lines.extend(state_lines(cluster, state, subjects));
@@ -64,43 +63,47 @@ impl ReadingWithDrift {
             (cluster.is_history_gone, "history"),
         ] {
             if is_gone {
-                lines.push(format!(
-                    "record    /treekeeper/{name} is missing; the next sync recreates it"
+                lines.push((
+                    "record",
+                    phrase!("/treekeeper/{} is missing; the next sync recreates it", name),
                 ));
             }
         }
 
         let has_no_drift = matches!(self.drift, Drift::Known(..)) && !self.drift.is_found();
         if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
-            lines.push(format!("drift     {}", self.drift.reported()));
+            lines.push(("drift", self.drift.reported().into()));
         }
 
         lines.extend(branch);
-        lines.extend(self.files.iter().map(|files| format!("files     {files}")));
+        lines.extend(self.files.iter().map(|files| ("files", files.clone().into())));
 
         let denied = self.denied();
         let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
         match self.observation.contenders.first() {
             None if Queue::of(LockStyle::Both).iter().any(is_denied) => {
-                lines.push("lock      unknown".to_owned())
+                lines.push(("lock", "unknown".into()))
             }
-            None if rows == Rows::All => lines.push("lock      free".to_owned()),
+            None if rows == Rows::All => lines.push(("lock", "free".into())),
             None => {}
-            Some(holder) => lines.push(format!("lock      {}", CandidateReport::of(holder).line())),
+            Some(holder) => lines.push(("lock", CandidateReport::of(holder).line().into())),
         }
 
         let rollout = RolloutReport::of(cluster);
-        lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
-        lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| format!("rollout   {text}")));
+        lines.extend(rollout.map(|rollout| ("rollout", rollout.text(now).into())));
+        lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| ("rollout", text.into())));
         if rows == Rows::All || self.has_notable_hosts() {
             lines.extend(self.host_lines());
         }
 
         let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
-        lines.extend(listed.map(|path| format!("denied    no permission to read {path}")));
+        lines.extend(listed.map(|path| ("denied", phrase!("no permission to read {}", path))));
         let more = denied.len().saturating_sub(ROWS_MAX);
         if more > 0 {
-            lines.push(format!("denied    and {more} more; `--json` shows the full list"));
+            lines.push((
+                "denied",
+                phrase!("and {} more; `--json` shows the full list", more),
+            ));
         }
         lines
     }
@@ -115,11 +118,11 @@ impl ReadingWithDrift {
     }
 
     /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
-    fn host_lines(&self) -> Vec<String> {
+    fn host_lines(&self) -> Vec<Row> {
         let cluster = &self.observation.cluster;
         let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
         let missing = self.missing.iter();
-        let missing = missing.map(|host| format!("host      {}  {}", host.name, host.absence));
+        let missing = missing.map(|host| ("host", phrase!("{}  {}", host.name, host.absence)));
         let all = self.convergence().total;
         let offline = all.saturating_sub(hosts.len());
         if all <= ROWS_MAX {
@@ -138,12 +141,16 @@ impl ReadingWithDrift {
             .filter(|host| host.version.fault().is_some())
             .count();
         let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
-        let summary = format!(
-            "hosts     {all} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
-            failed.len(),
-            behind.len() - unread,
-            offline,
-            unknown.unwrap_or_default()
+        let summary = (
+            "hosts",
+            phrase!(
+                "{} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
+                all,
+                failed.len(),
+                behind.len() - unread,
+                offline,
+                unknown.unwrap_or_default()
+            ),
         );
 
         let line = |host: &&Host| host_line(host, cluster);
@@ -161,16 +168,15 @@ fn plain(text: &str) -> String {
 }
 
 /// Returns the lines about the state.
-fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjects) -> Vec<String> {
+fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjects) -> Vec<Row> {
     let mut lines = Vec::new();
     let is_clean = state.phase == Phase::Clean;
     if let Some(commit) = &state.commit {
         // While batches are being applied, the state records who began them.
         let whose = is_clean.then(|| format!(" by {} at {}", plain(&state.by), plain(&state.at)));
-        lines.push(format!(
-            "deployed  {}{}",
-            subjects.name(commit.as_str()),
-            whose.unwrap_or_default()
+        lines.push((
+            "deployed",
+            phrase!("{}{}", subjects.name(commit.as_str()), whose.unwrap_or_default()),
         ));
     }
 
@@ -180,44 +186,47 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
         Ok(ClusterVersion::Stop | ClusterVersion::Paused)
     );
     if named != state.commit && is_clean && !is_held {
-        lines.push("          the cluster version was later changed manually".to_owned());
+        lines.push(("", "the cluster version was later changed manually".into()));
     }
     if let Some(note) = &state.stop
         && cluster.stop_note().is_none()
     {
-        lines.push(format!(
-            "note      an earlier stop, {}; the cluster version was set afterward",
-            note.reported()
+        lines.push((
+            "note",
+            phrase!(
+                "an earlier stop, {}; the cluster version was set afterward",
+                note.reported()
+            ),
         ));
     }
 
     if !is_clean {
         let to = state.applying_commit();
-        lines.push(format!(
-            "applying  {to}, {} of {} batches applied",
-            state.step, state.steps
+        lines.push((
+            "applying",
+            phrase!("{}, {} of {} batches applied", to, state.step, state.steps),
         ));
         let by = plain(&state.by);
         let at = plain(&state.at);
-        lines.push(format!("          started by {by} at {at}"));
+        lines.push(("", phrase!("started by {} at {}", by, at)));
     }
 
     // A commit with the same tree as the deployed one is only recorded as seen, and `/hosts` keeps its
     // version.
     let seen = state.seen.as_ref();
     if let Some(seen) = seen.filter(|seen| Some(*seen) != state.commit.as_ref()) {
-        lines.push(format!("seen      {seen:.12}, which has the same tree"));
+        lines.push(("seen", phrase!("{}, which has the same tree", seen)));
     }
 
     if !state.orphans.is_empty() {
         let roots = state.orphans.iter().map(|root| format!("/{}", plain(root)));
         let roots: Vec<String> = roots.collect();
-        lines.push(format!("orphans   {}", roots.join(" ")));
+        lines.push(("orphans", roots.join(" ").into()));
     }
     lines
 }
 
-fn host_line(host: &Host, cluster: &ClusterReading) -> String {
+fn host_line(host: &Host, cluster: &ClusterReading) -> Row {
     let absent = if host.version.fault().is_some() {
         "unknown"
     } else {
@@ -235,10 +244,12 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> String {
     };
     let error = host
         .truncated_error()
-        .map(|error| format!("  error: {error}"))
+        .map(|error| phrase!("  error: {}", Phrase::quotation(&error)))
         .unwrap_or_default();
     let repair = host.truncated_repair_error();
-    let repair = repair.map_or_else(String::new, |why| format!("  cannot repair its files: {why}"));
+    let repair = repair.map_or_else(Phrase::default, |why| {
+        phrase!("  cannot repair its files: {}", Phrase::quotation(&why))
+    });
     let entry = cluster
         .host_records
         .as_ref()
@@ -248,9 +259,17 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> String {
     } else {
         ""
     };
-    format!(
-        "host      {}  {version}{behind}{drained}{error}{repair}",
-        host.name
+    (
+        "host",
+        phrase!(
+            "{}  {}{}{}{}{}",
+            host.name,
+            version,
+            behind,
+            drained,
+            error,
+            repair
+        ),
     )
 }
 

@@ -274,7 +274,7 @@ impl Message {
             kind: kind.to_owned(),
             code: code.map(|code| code.as_str().to_owned()),
             text: line.text().to_owned(),
-            commands: line.phrase().spans().to_vec(),
+            commands: line.phrase().commands(),
         }
     }
 
@@ -299,9 +299,9 @@ impl Message {
                 text,
             },
             "warning" => Line::Warning(text),
-            "hint" => Line::Hint(Phrase::with_spans(text, self.commands.clone())),
+            "hint" => Line::Hint(Phrase::restored(&text, &self.commands, &[])),
             _ if self.commands.is_empty() => Line::Text(text),
-            _ => Line::Note(Phrase::with_spans(text, self.commands.clone())),
+            _ => Line::Note(Phrase::restored(&text, &self.commands, &[])),
         }
     }
 }

@@ -98,7 +98,11 @@ impl Conclusion {
         let mut ended = Conclusion::new(Exit::of_receipt(receipt), lines);
         match &receipt.outcome {
             Outcome::Invalid(_) => {
-                ended.result = reasons::sentences(receipt).into_iter().next().unwrap_or_default();
+                ended.result = reasons::sentences(receipt)
+                    .into_iter()
+                    .next()
+                    .unwrap_or_default()
+                    .into();
             }
             _ if ended.exit == Exit::Done => ended.result = last,
             _ => {}

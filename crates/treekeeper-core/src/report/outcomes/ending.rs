@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Remedy, Retry};
-use treekeeper_model::{Allowed, Revision};
+use treekeeper_model::{Allowed, Phrase, Revision};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
@@ -41,7 +41,7 @@ pub struct Ending {
     pub schema: u32,
     pub outcome: OutcomeWord,
     /// The reasons, one sentence each.
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Phrase>,
     /// The codes of the reasons for `explain`, each once, sorted.
     pub codes: Vec<Code>,
     /// Warnings, which do not make the operation fail.
@@ -176,7 +176,7 @@ impl Ending {
             } else {
                 OutcomeWord::Failed
             };
-            ending.reasons = vec![why.to_owned()];
+            ending.reasons = vec![why.to_owned().into()];
             ending.codes = vec![code];
         }
         let warnings = follow_up::errors(receipt)

@@ -4,7 +4,7 @@
 //! that the reader needs to reach the same cluster.
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{CommandLine, Phrase};
+use treekeeper_model::{CommandLine, Phrase, SpanKind, phrase};
 use treekeeper_sync::access::Role;
 
 /// The commands that a daemon can run.
@@ -128,11 +128,17 @@ impl Invocation {
 
     /// Returns a phrase with the options added to each of its commands, and with what the reader lacks to run them.
     pub fn complete(&self, phrase: &Phrase) -> Phrase {
-        Phrase::default().then_mapped(
-            phrase,
-            |command| self.command(command),
-            |command, role| self.obstacle(command, role),
-        )
+        phrase.replacing(|_, span| {
+            let SpanKind::Command(bare, role) = span else {
+                return None;
+            };
+            let command = Phrase::default().command(self.command(bare));
+            Some(match (self.obstacle(bare, role.as_deref()), role) {
+                (Some(obstacle), _) => phrase!("{} ({})", command, obstacle),
+                (None, Some(role)) => command.needing(role),
+                (None, None) => command,
+            })
+        })
     }
 
     /// Returns why the reader cannot run a command, which needs this role in a daemon.

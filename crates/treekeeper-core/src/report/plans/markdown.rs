@@ -318,7 +318,13 @@ fn hint(phrase: &Phrase, reader: &Invocation, out: &mut String) {
     let text = if phrase.len() <= HINT_BYTES_MAX {
         whole_span(&printable(&phrase))
     } else {
-        span(phrase.parts()[0].0.trim_end_matches([':', ' ']))
+        span(
+            phrase
+                .pieces()
+                .next()
+                .map_or("", |(words, _)| words)
+                .trim_end_matches([':', ' ']),
+        )
     };
     out.push_str(&format!("\nHint: {text}\n"));
 }

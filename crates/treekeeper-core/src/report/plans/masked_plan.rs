@@ -10,7 +10,7 @@ use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt};
 use treekeeper_sync::plan::display::{Colour, change_lines, rest_lines, summary};
 use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
-use treekeeper_sync::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
+use treekeeper_sync::plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};
 use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
@@ -213,6 +213,11 @@ impl MaskedPlan {
     /// Returns the lines of one change.
     pub fn lines_of(&self, change: &ListedChange<'_>) -> Vec<(Colour, String)> {
         change_lines(&self.plan, change.place, &self.options())
+    }
+
+    /// Returns the last write of a change's znode, if the plan shows drift.
+    pub fn last_write(&self, change: &ListedChange<'_>) -> Option<LastWrite> {
+        *self.options().last_writes.get(change.place)?
     }
 
     /// Returns the lines about the znodes that are kept, and about the obstacles to the plan.

@@ -6,9 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{
-    NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
-};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable};
 use treekeeper_sync::action::Action;
 
 use crate::observation::DaemonPresence;
@@ -30,7 +28,7 @@ pub struct FleetReport {
     /// The stages in the order of promotion. A fleet without stages has one unnamed stage.
     pub stages: Vec<StageReport>,
     /// Current failures that are not specific to one cluster, such as a failing fetch.
-    pub problems: Vec<String>,
+    pub problems: Vec<Phrase>,
     /// The subjects of the commits, by id.
     #[serde(default)]
     pub subjects: Subjects,
@@ -48,7 +46,7 @@ pub struct StageReport {
     #[serde(default)]
     pub stuck: bool,
     /// One sentence that explains the stage's state or wait.
-    pub sentence: String,
+    pub sentence: Phrase,
     /// Troubled clusters come first.
     pub clusters: Vec<ClusterReport>,
 }
@@ -65,7 +63,7 @@ pub struct ClusterReport {
     /// The cluster's current commit.
     pub commit: Option<Revision>,
     /// The reason for the state; empty if there is nothing to add.
-    pub detail: String,
+    pub detail: Phrase,
     /// Whether a daemon serves the cluster.
     #[serde(default)]
     pub daemon: DaemonPresence,
@@ -95,7 +93,7 @@ impl FleetReport {
             let clusters = statuses_of(Some(&view));
             StageReport {
                 name: Some(facts.stages[view.index].name.clone()),
-                sentence: sentence(facts, view.index, &view.decision, &clusters) + ".",
+                sentence: sentence(facts, view.index, &view.decision, &clusters).words("."),
                 commit: view.decision.commit,
                 unapproved: view.decision.unapproved,
                 stuck: false,
@@ -107,8 +105,8 @@ impl FleetReport {
         // A fleet without stages is shown as one unnamed stage.
         if stages.is_empty() {
             let clusters = statuses_of(None);
-            let sentence = waiting_for(&clusters)
-                .map_or("Up to date.".to_owned(), |open| format!("Waiting for {open}."));
+            let sentence =
+                waiting_for(&clusters).map_or("Up to date.".into(), |open| phrase!("Waiting for {}.", open));
             stages.push(StageReport {
                 name: None,
                 commit: None,
@@ -147,26 +145,27 @@ impl FleetReport {
     }
 
     /// Returns why the fleet needs an operator's attention, if it does; safe to print.
-    pub fn attention(&self) -> Option<String> {
+    pub fn attention(&self) -> Option<Phrase> {
         let troubled = sorted(self.clusters().filter(|it| it.state.is_troubled()).cloned());
-        let troubled: Vec<String> = troubled
+        let troubled: Vec<Phrase> = troubled
             .iter()
-            .map(|it| format!("{} ({})", it.name, it.state.into_str()))
+            .map(|it| phrase!("{} ({})", it.name, it.state.into_str()))
             .collect();
         let of_stage = |stage: &StageReport| match (stage.name.as_ref()?, &stage.unapproved) {
-            (name, _) if stage.stuck => Some(format!("stage {name} is stuck")),
-            (name, commit) => Some(format!(
-                "{:.12} is waiting for approval in stage {name}",
-                commit.as_ref()?
+            (name, _) if stage.stuck => Some(phrase!("stage {} is stuck", name)),
+            (name, commit) => Some(phrase!(
+                "{} is waiting for approval in stage {}",
+                commit.as_ref()?,
+                name
             )),
         };
-        let reasons: Vec<String> = ((!troubled.is_empty())
-            .then(|| listed(&troubled, NAMED_BRIEF_MAX))
+        let reasons: Vec<Phrase> = ((!troubled.is_empty())
+            .then(|| listed(&troubled, NAMED_BRIEF_MAX).into())
             .into_iter())
         .chain(self.stages.iter().filter_map(of_stage))
-        .chain((!self.problems.is_empty()).then(|| "the status is incomplete".to_owned()))
+        .chain((!self.problems.is_empty()).then(|| "the status is incomplete".into()))
         .collect();
-        (!reasons.is_empty()).then(|| printable(&reasons.join("; ")).into_owned())
+        (!reasons.is_empty()).then(|| Phrase::joined(&reasons, "; ").printable())
     }
 
     /// Returns the exit code of `fleet --exit-code`: the first of 5, 8, 2 and 4 that applies to a cluster.
@@ -245,7 +244,7 @@ impl FleetReport {
                     sync.status.into_str(),
                     health.status.into_str(),
                 ]));
-                if !detail.is_empty() && !stage.sentence.contains(detail) {
+                if !detail.is_empty() && !stage.sentence.contains(&**detail) {
                     lines.push(format!("    {detail}"));
                 }
                 lines.extend(
@@ -318,7 +317,6 @@ pub(super) fn in_fleet(
 
 /// Returns the notification that a commit waits for an approval.
 pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
-    let commit = short_version(commit.as_str());
     phrase!(
         "{} is waiting for approval in stage {}: `treekeeper approve {} {}`",
         commit,
@@ -330,7 +328,6 @@ pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
 
 /// Returns the notification that a stage is stuck.
 pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
-    let commit = short_version(commit.as_str());
     phrase!(
         "Stage {} is stuck: {} has not passed in {} within the stage's timeout. \
          `treekeeper fleet --commit {}` shows why.",
@@ -342,7 +339,7 @@ pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
 }
 
 /// Returns the reason for a cluster's state, and those of the other states that need a step of their own.
-fn detail(status: &ClusterStatus) -> String {
+fn detail(status: &ClusterStatus) -> Phrase {
     use ClusterCondition as Is;
     let mut shown: Vec<&Condition> = status.conditions.iter().collect();
     shown.sort_by_key(|condition| condition.word().rank());
@@ -355,19 +352,19 @@ fn detail(status: &ClusterStatus) -> String {
 
     let message = |condition: &Condition| match (condition, status.hold_origin(condition)) {
         (Condition::Stopped(_) | Condition::HostsPaused | Condition::SyncsPaused(_), Some(origin)) => {
-            format!("{} {origin}", condition.message())
+            phrase!("{} {}", condition.message(), origin)
         }
         _ => condition.message(),
     };
-    let mut quotations = Quotations::of(status);
-    let mut messages: Vec<String> = shown
+    let mut quotations = Quotations::default();
+    let mut messages: Vec<Phrase> = shown
         .into_iter()
         .filter_map(|condition| quotations.condense(&message(condition)))
         .collect();
     if status.daemon().is_notable() {
         messages.extend(status.find(Kind::NoDaemon).map(Condition::message));
     }
-    messages.join("; ")
+    Phrase::joined(&messages, "; ")
 }
 
 fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
@@ -377,20 +374,20 @@ fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
 }
 
 /// Returns the sentence about the most troubled of the clusters that are not done.
-fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a MemberStatus<'a>>) -> Option<String> {
+fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a MemberStatus<'a>>) -> Option<Phrase> {
     let mut open = clusters
         .into_iter()
         .filter(|(_, status)| status.word() != ClusterCondition::Ok);
     let (first, status) = open.next()?;
     let others = match open.count() {
-        0 => String::new(),
-        count => format!(" and {}", counted(count, "other cluster")),
+        0 => Phrase::default(),
+        count => phrase!(" and {}", counted(count, "other cluster")),
     };
-    Some(format!("{}{others}: {}", first.name, detail(status)))
+    Some(phrase!("{}{}: {}", first.name, others, detail(status)))
 }
 
 /// Returns the sentence that says what a stage is waiting for, without a full stop.
-fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[MemberStatus]) -> String {
+fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[MemberStatus]) -> Phrase {
     // No commit is deployed to a stopped or pinned cluster, whatever else the stage waits for.
     for (kind, word) in [(Kind::Stopped, "Stopped"), (Kind::Pinned, "Pinned")] {
         let held: Vec<&str> = clusters
@@ -399,11 +396,11 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
             .map(|(member, _)| member.name.as_str())
             .collect();
         if !held.is_empty() {
-            return format!("{word} in {}", listed(&held, NAMED_BRIEF_MAX));
+            return phrase!("{} in {}", word, listed(&held, NAMED_BRIEF_MAX));
         }
     }
     let Some(tip) = facts.branch.tip() else {
-        return "Waiting for the first fetch".to_owned();
+        return "Waiting for the first fetch".into();
     };
 
     // The stage waits for a cluster where its commit has not passed, unless that cluster only needs an
@@ -442,20 +439,20 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
         &decision.unapproved,
         rejected,
     ) {
-        (Some(open), Some(commit), _) => format!("Waiting for approval of {commit:.12}, and for {open}"),
-        (Some(open), ..) => format!("Waiting for {open}"),
-        (_, Some(commit), _) => format!("Waiting for approval of {commit:.12}"),
-        _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
+        (Some(open), Some(commit), _) => phrase!("Waiting for approval of {}, and for {}", commit, open),
+        (Some(open), ..) => phrase!("Waiting for {}", open),
+        (_, Some(commit), _) => phrase!("Waiting for approval of {}", commit),
+        _ if decision.commit.as_ref() == Some(tip) => phrase!("Up to date at {}", tip),
         (_, _, Some(rejection)) if clusters.iter().any(needs_retry) => {
-            format!("Waiting for a retry: {tip:.12} {rejection}")
+            phrase!("Waiting for a retry: {} {}", tip, rejection)
         }
-        (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
+        (_, _, Some(rejection)) => phrase!("Waiting for a new commit: {} {}", tip, rejection),
         _ => match stage.checked_sub(1) {
-            Some(before) => format!(
+            Some(before) => phrase!(
                 "Waiting for a newer commit to pass stage {}",
                 facts.stages[before].name
             ),
-            None => "Waiting for a new commit".to_owned(),
+            None => "Waiting for a new commit".into(),
         },
     }
 }

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{counted, listed, printable};
+use treekeeper_model::{Phrase, counted, listed, printable};
 use treekeeper_sync::operation::Failure;
 
 use crate::report::hint::Invocation;
@@ -47,7 +47,7 @@ pub struct PlanGroup {
     /// The plan as a pull request comment.
     pub markdown: String,
     /// Why there is no plan, or why a sync would be blocked.
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Phrase>,
 }
 
 impl FleetPlan {
@@ -141,7 +141,7 @@ impl PlanGroup {
                     changes: None,
                     text,
                     markdown,
-                    reasons: vec![failure.message],
+                    reasons: vec![failure.message.into()],
                 };
             }
         };

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Revision, counted, phrase, printable, short_version};
+use treekeeper_model::{Phrase, Revision, SpanKind, counted, phrase, printable, short_version};
 
 use crate::outcome::OutcomeWord;
 use crate::outcome::exit::Exit;
@@ -31,7 +31,7 @@ pub struct StageProgress {
     pub name: String,
     pub state: CommitState,
     /// The cause of a failure, the time left, or the subject of the wait; empty if there is nothing to add.
-    pub detail: String,
+    pub detail: Phrase,
     /// Whether an approval is all that a cluster still needs from a person.
     pub needs_approval: bool,
     /// Sorted by name.
@@ -43,7 +43,7 @@ pub struct StageProgress {
 pub struct ClusterProgress {
     pub name: String,
     pub state: CommitState,
-    pub detail: String,
+    pub detail: Phrase,
     /// The last health checks, oldest first.
     pub checks: Vec<CheckRun>,
 }
@@ -225,15 +225,17 @@ impl StageProgress {
             Some(rejection) => {
                 let verdict = facts.member(&rejection.cluster).and_then(|it| it.verdict(commit));
                 let reason = match verdict.and_then(|it| it.reason.as_ref()) {
-                    Some(reason) if rejection.cause == Cause::Failed => format!(": {reason}"),
-                    _ => String::new(),
+                    Some(reason) if rejection.cause == Cause::Failed => {
+                        phrase!(": {}", Phrase::quotation(reason))
+                    }
+                    _ => Phrase::default(),
                 };
                 let state = if rejection.is_failure() {
                     CommitState::Failed
                 } else {
                     CommitState::Rejected
                 };
-                (state, format!("the commit {rejection}{reason}"))
+                (state, phrase!("the commit {}{}", rejection, reason))
             }
             None => summary(facts, &clusters, commit),
         };
@@ -249,7 +251,7 @@ impl StageProgress {
 }
 
 /// Returns the state of the cluster that is furthest behind, with its name if the others are elsewhere.
-fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, String) {
+fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, Phrase) {
     let healthy_ms =
         |cluster: &ClusterProgress| Some(facts.member(&cluster.name)?.verdict(commit)?.healthy_ms);
     // States sort from failed to passed. Among soaking clusters, the one with the least healthy time comes
@@ -260,7 +262,7 @@ fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (C
         state => (state, None),
     };
     let Some(last) = clusters.iter().min_by_key(rank) else {
-        return (CommitState::Unknown, String::new());
+        return (CommitState::Unknown, Phrase::default());
     };
     if clusters.iter().all(|it| it.state == last.state) {
         return (last.state, last.detail.clone());
@@ -271,44 +273,46 @@ fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (C
         .filter(|it| it.state == CommitState::Passed)
         .count()
     {
-        0 => String::new(),
-        count => format!(
-            "; the commit has passed in {count} of {}",
+        0 => Phrase::default(),
+        count => phrase!(
+            "; the commit has passed in {} of {}",
+            count,
             counted(clusters.len(), "cluster")
         ),
     };
-    (last.state, format!("{}: {}{passed}", last.name, last.detail))
+    (last.state, phrase!("{}: {}{}", last.name, last.detail, passed))
 }
 
-fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
+fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, Phrase) {
     let sentence = || {
+        let own = SpanKind::Commit(verdict.commit.to_string());
         verdict
             .sentence()
-            .replacen(&format!("{:.12}", verdict.commit), "it", 1)
+            .replacing(|_, kind| (*kind == own).then(|| "it".into()))
     };
     match (verdict.state, &member.unavailable, &member.health.trouble) {
         // The commit may have been rolled back since the record was last read.
         (VerdictState::Passed, Some(cause @ Unavailable::Unreadable(_)), _) => of_unavailable(cause),
-        (VerdictState::Passed, ..) => (CommitState::Passed, String::new()),
+        (VerdictState::Passed, ..) => (CommitState::Passed, Phrase::default()),
         (VerdictState::Failed, ..) => (CommitState::Failed, sentence()),
         (VerdictState::RolledBack, ..) => (CommitState::Rejected, sentence()),
         (VerdictState::Superseded, ..) => (CommitState::Superseded, sentence()),
         (_, Some(cause), _) => of_unavailable(cause),
         (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
-        _ if member.health.is_deploying => (CommitState::Deploying, "the sync is running".to_owned()),
+        _ if member.health.is_deploying => (CommitState::Deploying, "the sync is running".into()),
         _ => of_lag(member.health.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
     }
 }
 
-fn of_unavailable(cause: &Unavailable) -> (CommitState, String) {
+fn of_unavailable(cause: &Unavailable) -> (CommitState, Phrase) {
     match cause {
-        Unavailable::Unreachable(why) => (CommitState::Unreachable, why.clone()),
-        Unavailable::Unreadable(why) => (CommitState::Unknown, why.clone()),
+        Unavailable::Unreachable(why) => (CommitState::Unreachable, why.clone().into()),
+        Unavailable::Unreadable(why) => (CommitState::Unknown, why.clone().into()),
     }
 }
 
-fn of_lag(blocker: Option<&(ClusterBlocker, String)>) -> Option<(CommitState, String)> {
+fn of_lag(blocker: Option<&(ClusterBlocker, Phrase)>) -> Option<(CommitState, Phrase)> {
     match blocker? {
         (ClusterBlocker::Unknown, why) => Some((CommitState::Unknown, why.clone())),
         (ClusterBlocker::Converging, why) => Some((CommitState::Converging, why.clone())),
@@ -323,13 +327,13 @@ fn without_verdict(
     commit: &Revision,
     wait: Option<&Wait>,
     is_skipped: bool,
-) -> (CommitState, String) {
+) -> (CommitState, Phrase) {
     let is_newer =
         |other: &&Revision| facts.branch.age(commit).is_some() && facts.branch.is_newer(other, Some(commit));
     let superseded = |by: &Revision| {
         (
             CommitState::Superseded,
-            format!("the commit was superseded by {by:.12}"),
+            phrase!("the commit was superseded by {}", by),
         )
     };
 
@@ -357,18 +361,18 @@ fn without_verdict(
 
     // First come the reasons why the commit does not reach this cluster at all.
     match (wait, newer) {
-        (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
+        (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.phrase()),
         (_, Some(newer)) => return superseded(newer),
         (Some(Wait::OtherCommit { commit: other, .. }), _) if is_newer(&other) => return superseded(other),
         (Some(Wait::NotPassed { stage }), _) if is_skipped => {
             return (
                 CommitState::Superseded,
-                format!("the commit was superseded by a newer commit in {stage}"),
+                phrase!("the commit was superseded by a newer commit in {}", stage),
             );
         }
-        (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.to_string()),
-        (Some(wait @ Wait::Stopped { .. }), _) => return (CommitState::Stopped, wait.to_string()),
-        (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
+        (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.phrase()),
+        (Some(wait @ Wait::Stopped { .. }), _) => return (CommitState::Stopped, wait.phrase()),
+        (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.phrase()),
         _ => {}
     }
 
@@ -381,9 +385,9 @@ fn without_verdict(
         (None, None | Some((ClusterBlocker::Converging, _)), _) if facts.stop_due(member).is_some() => {
             (CommitState::Stopped, Condition::StopDue.message())
         }
-        (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
+        (_, _, Some(wait)) => (CommitState::Waiting, wait.phrase()),
         (Some(cause), ..) => of_unavailable(cause),
         (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
-        _ => (CommitState::Deploying, "the sync is due".to_owned()),
+        _ => (CommitState::Deploying, "the sync is due".into()),
     }
 }

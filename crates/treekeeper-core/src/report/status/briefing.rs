@@ -3,7 +3,7 @@
 use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, printable, utc};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, phrase, printable, utc};
 use treekeeper_sync::access::Role;
 
 use super::sentence::UNSIGNED_STOP;
@@ -30,24 +30,24 @@ const UNCONFIRMED: [Kind; 8] = [
 /// A headline that names no commit, and its cause unless a failure or a hold is that cause.
 pub struct Briefing {
     pub headline: String,
-    pub cause: Option<String>,
+    pub cause: Option<Phrase>,
 }
 
 /// A stop, a pause or a pin on a screen.
 pub struct HoldRow {
     pub label: &'static str,
     /// The words before the author, such as the paused activity and its end.
-    pub scope: String,
+    pub scope: Phrase,
     /// The author and the time, if they are recorded.
     pub author: Option<(String, String)>,
     /// The reason as its author wrote it.
-    pub reason: Option<String>,
+    pub reason: Option<Phrase>,
     /// The command that lifts the hold.
     pub command: Option<CommandLine>,
     /// The least role that may run the command through a daemon.
     pub role: Role,
     /// The author, the time and the reason as the end of the row's text.
-    origin: String,
+    origin: Phrase,
 }
 
 impl ClusterStatus {
@@ -58,12 +58,12 @@ impl ClusterStatus {
         {
             return Briefing {
                 headline: "Searches are failing, and the commit has no verdict.".to_owned(),
-                cause: Some(owed.to_owned()),
+                cause: Some(owed.clone()),
             };
         }
         if self.failed_tree().is_some() || self.rollback_headline().is_some() {
             return Briefing {
-                headline: self.headline(),
+                headline: self.headline().into(),
                 cause: None,
             };
         }
@@ -84,7 +84,7 @@ impl ClusterStatus {
         }
     }
 
-    fn brief(&self, leading: &Condition) -> (&'static str, Option<String>) {
+    fn brief(&self, leading: &Condition) -> (&'static str, Option<Phrase>) {
         use Condition as Is;
 
         let message = Some(leading.message());
@@ -101,7 +101,7 @@ impl ClusterStatus {
                 "A sync is incomplete",
                 self.reading().map(|reading| reading.sentence()),
             ),
-            Is::Drifted(_) => ("The tree has drifted", Some(self.drift().counted())),
+            Is::Drifted(_) => ("The tree has drifted", Some(self.drift().reported())),
             Is::HostsPaused => ("Host deploys are paused", None),
             Is::SyncsPaused(_) => ("Automatic syncs are paused", None),
             Is::Blocked(_) => ("The next commit is blocked", blocker),
@@ -145,7 +145,7 @@ impl ClusterStatus {
     }
 
     /// Returns the headline after the rollback of a failure, unless a stop comes first.
-    pub(super) fn rollback_headline(&self) -> Option<String> {
+    pub(super) fn rollback_headline(&self) -> Option<Phrase> {
         if self.has(Kind::Stopped) {
             return None;
         }
@@ -164,28 +164,27 @@ impl ClusterStatus {
             (None, true) => "and the service has recovered",
             (None, false) => "but the recovery is not confirmed yet",
         };
-        Some(format!("Rolled back, {result}."))
+        Some(phrase!("Rolled back, {}.", result))
     }
 
     /// Returns the failed commit, whether it is live or was rolled back, and why it has failed.
-    pub fn failure(&self) -> Option<(&Revision, String)> {
+    pub fn failure(&self) -> Option<(&Revision, Phrase)> {
         if let Some(failed) = self.failed_tree() {
             return Some((&failed.commit, failed.reason()));
         }
 
         let verdict = self.rolled_back()?;
-        let mut cause = verdict.reason.clone().unwrap_or_default();
-        if let Some(now) = verdict.still_unhealthy.as_ref().filter(|now| **now != cause) {
-            cause += &format!("; since the rollback, {now}");
+        let reason = verdict.reason.as_deref().unwrap_or_default();
+        let mut clauses = vec![Phrase::quotation(reason)];
+        if let Some(now) = verdict.still_unhealthy.as_ref().filter(|now| *now != reason) {
+            clauses.push(phrase!("since the rollback, {}", Phrase::quotation(now)));
         }
         if !verdict.left.is_empty() {
-            cause += &format!(
-                "; the rollback did not remove {}",
-                treekeeper_model::listed(&verdict.left, NAMED_MAX)
-            );
+            let left = treekeeper_model::listed(&verdict.left, NAMED_MAX);
+            clauses.push(phrase!("the rollback did not remove {}", left));
         }
-        cause.extend(self.overwritten_by_rollback().map(|clause| format!("; {clause}")));
-        Some((&verdict.commit, cause))
+        clauses.extend(self.overwritten_by_rollback().map(Phrase::from));
+        Some((&verdict.commit, Phrase::joined(&clauses, "; ")))
     }
 
     /// Names the other clients' writes that the rollback to the deployed commit has overwritten; safe to print.
@@ -224,7 +223,7 @@ impl ClusterStatus {
     }
 
     /// Returns who has set a hold, when and why; `None` for another condition, or if that is not recorded.
-    pub fn hold_origin(&self, hold: &Condition) -> Option<String> {
+    pub fn hold_origin(&self, hold: &Condition) -> Option<Phrase> {
         match hold {
             Condition::Stopped(_) => self.stop_origin(),
             Condition::HostsPaused => self.reading()?.cluster().pause_origin(),
@@ -256,37 +255,44 @@ impl ClusterStatus {
     }
 
     fn hold_row(&self, condition: &Condition) -> Option<HoldRow> {
-        let unsigned = |label, scope: &str| HoldRow {
+        let unsigned = |label, scope: Phrase| HoldRow {
             label,
-            scope: scope.to_owned(),
+            scope,
             author: None,
             reason: None,
-            origin: String::new(),
+            origin: Phrase::default(),
             command: next::lifting(condition).and_then(|step| step.command()),
             role: next::lifting(condition).map_or(Role::Viewer, |step| step.role()),
         };
-        let signed = |label, scope: &str, by: &str, at: &str, reason: &Option<String>| HoldRow {
+        let signed = |label, scope: Phrase, by: &str, at: &str, reason: Option<Phrase>| HoldRow {
             author: Some((by.to_owned(), at.to_owned())),
-            reason: reason.clone(),
-            origin: hold_origin(by, at, reason.as_deref()),
+            origin: hold_origin(by, at, reason.as_ref()),
+            reason,
             ..unsigned(label, scope)
         };
+        let written = |reason: &Option<String>| reason.clone().map(Phrase::from);
 
         Some(match condition {
             Condition::Stopped(_) => match self.shown_stop_note() {
-                Some(note) => signed("stopped", "", &note.by, &note.at, &note.reason),
-                None => unsigned("stopped", UNSIGNED_STOP),
+                Some(note) => signed("stopped", "".into(), &note.by, &note.at, note.reason_phrase()),
+                None => unsigned("stopped", UNSIGNED_STOP.into()),
             },
             Condition::Pinned(pin) => signed(
                 "pinned",
-                &format!("at {:.12} ", pin.commit),
+                phrase!("at {} ", pin.commit),
                 &pin.by,
                 &pin.at,
-                &pin.reason,
+                written(&pin.reason),
             ),
             Condition::HostsPaused => match self.reading()?.cluster().pause_note() {
-                Some(note) => signed("paused", "host deploys ", &note.by, &note.at, &note.reason),
-                None => unsigned("paused", "host deploys (author and reason not recorded)"),
+                Some(note) => signed(
+                    "paused",
+                    "host deploys ".into(),
+                    &note.by,
+                    &note.at,
+                    written(&note.reason),
+                ),
+                None => unsigned("paused", "host deploys (author and reason not recorded)".into()),
             },
             Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => {
                 // The notice of the restore gives that reason once for both pauses.
@@ -298,10 +304,10 @@ impl ClusterStatus {
                     },
                     ..pause.clone()
                 };
-                let scope = format!("{} ", pause.scope());
+                let scope = pause.scope().words(" ");
                 HoldRow {
                     origin: pause.origin(),
-                    ..signed("paused", &scope, &pause.by, &utc(pause.at), &pause.reason)
+                    ..signed("paused", scope, &pause.by, &utc(pause.at), written(&pause.reason))
                 }
             }
             _ => return None,
@@ -311,7 +317,7 @@ impl ClusterStatus {
 
 impl HoldRow {
     /// Returns the row without its label; safe to print.
-    pub fn text(&self) -> String {
-        format!("{}{}", self.scope, self.origin)
+    pub fn text(&self) -> Phrase {
+        phrase!("{}{}", self.scope, self.origin)
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
-use treekeeper_model::{CommandLine, Phrase, Revision, printable, short_version};
+use treekeeper_model::{CommandLine, Phrase, Revision, phrase, printable};
 use treekeeper_sync::action::{Step, StepAction, StepKind, Subject};
 use treekeeper_sync::gate::HostConvergence;
 
@@ -70,7 +70,7 @@ pub struct StatusReport {
     /// Znodes that drift again after every heal; safe to print.
     contested: Vec<String>,
     /// Why the newest commit is not deployed.
-    blockers: Vec<String>,
+    blockers: Vec<Phrase>,
     /// The codes of the blockers for `explain`.
     codes: Vec<Code>,
     /// Sorted by name.
@@ -115,7 +115,7 @@ pub struct StatusReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     unapproved: Option<Revision>,
     /// Current failures other than those of a deployment, such as a failing fetch.
-    problems: Vec<String>,
+    problems: Vec<Phrase>,
     /// The work in progress, once it has run for five seconds.
     busy: Option<Busy>,
     /// Whether ALL STOP was set at the last reading, regardless of `state`.
@@ -151,8 +151,8 @@ pub struct LocalStatus<'a> {
     /// How many commits the deployed commit is behind the newest, if known.
     behind: Option<usize>,
     /// Why the newest commit is not deployed.
-    blockers: &'a [String],
-    problems: Vec<String>,
+    blockers: &'a [Phrase],
+    problems: Vec<Phrase>,
     /// Whether a daemon serves the cluster.
     daemon: DaemonPresence,
     observed: ObservationTimes,
@@ -286,7 +286,7 @@ pub struct NextStep {
 pub struct HoldReport {
     /// The hold's author, time and reason, if recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub origin: Option<String>,
+    pub origin: Option<Phrase>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.
     kind: String,
     /// The subtree of a pause of healing.
@@ -313,7 +313,7 @@ impl ClusterStatus {
             sync: self.sync(),
             health: self.health(),
             held_back: known.held_back.clone(),
-            sentence: self.sentence(),
+            sentence: self.sentence().into(),
             commit: self.commit().cloned(),
             target: self.target().cloned(),
             branch: self.branch().map(str::to_owned),
@@ -373,7 +373,7 @@ impl ClusterStatus {
             condition: self.summary(),
             word: self.word(),
             daemon: self.daemon(),
-            sentence: self.sentence(),
+            sentence: self.sentence().into(),
             sync: self.sync(),
             health: self.health(),
             held_back: &self.known.held_back,
@@ -402,7 +402,7 @@ impl ClusterStatus {
             .collect();
 
         ReadingReport {
-            status: reading.sentence(),
+            status: reading.sentence().into(),
             commit: reading.commit.clone(),
             version: reading.version(),
             stopped: reading.stopped,
@@ -515,7 +515,7 @@ impl NextStep {
             kind: Some(step.kind),
             role: step.role().into_str().to_owned(),
             commit: step.commit.as_ref().map(Revision::to_string),
-            text: step.description(short_version),
+            text: step.description().into(),
             command: String::new(),
             arguments,
         };
@@ -546,11 +546,11 @@ impl NextStep {
 
 impl HoldReport {
     /// Returns the hold that a condition is about, if any.
-    fn of(condition: &Condition, origin: Option<String>, reader: &Invocation) -> Option<HoldReport> {
+    fn of(condition: &Condition, origin: Option<Phrase>, reader: &Invocation) -> Option<HoldReport> {
         let (kind, text) = match condition {
-            Condition::Stopped(Some(note)) => ("stop", format!("ALL STOP by {}", note.by)),
-            Condition::Stopped(None) => ("stop", "ALL STOP".to_owned()),
-            Condition::HostsPaused => ("hosts", "the hosts, until the next sync".to_owned()),
+            Condition::Stopped(Some(note)) => ("stop", phrase!("ALL STOP by {}", note.by)),
+            Condition::Stopped(None) => ("stop", "ALL STOP".into()),
+            Condition::HostsPaused => ("hosts", "the hosts, until the next sync".into()),
             Condition::Pinned(pin) => ("pin", pin.reported()),
             Condition::SyncsPaused(pause) => ("sync", pause.line()),
             Condition::HealingPaused(pause) => ("heal", pause.line()),

@@ -64,9 +64,10 @@ impl ClusterStatus {
             (_, Some(HealthReason::RolledBack)) => {
                 found.replaced(Level::Warning, &format!("Degraded: {}", health.message))
             }
-            (_, Some(HealthReason::NoVerdict)) => {
-                found.with_problem(Level::Warning, &self.known.unread().unwrap_or(health.message))
-            }
+            (_, Some(HealthReason::NoVerdict)) => found.with_problem(
+                Level::Warning,
+                &self.known.unread().unwrap_or(health.message.into()),
+            ),
             _ => found,
         };
         if let Some(suspect) = self.find(Kind::Suspect) {

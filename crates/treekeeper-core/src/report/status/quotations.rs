@@ -1,13 +1,6 @@
 //! The errors of other programs on a screen: each appears once, in about two lines that keep its cause.
 
-use std::cmp::Reverse;
-
-use treekeeper_model::{abridged, printable};
-use treekeeper_sync::gate::Blocker;
-
-use crate::outcome::OutcomeWord;
-use crate::status::ClusterStatus;
-use crate::status::drift::{Drift, UnknownDrift};
+use treekeeper_model::{Phrase, SpanKind, abridged};
 
 /// The characters that fit in two lines of 80 columns, with a label and line breaks between words.
 const LINE_PAIR: usize = 140;
@@ -15,97 +8,39 @@ const LINE_PAIR: usize = 140;
 const KEPT_MIN: usize = 90;
 /// Records keep different parts of a long error, but all keep so many characters of its start.
 const SAME_START: usize = 100;
-/// A shorter error is too likely to occur in a row by chance.
+/// A shorter error is too likely to occur in another one by chance.
 const RECOGNIZED_MIN: usize = 12;
 
-/// The errors that the rows of one screen may quote.
+/// The errors that the rows of one screen have quoted so far.
+#[derive(Default)]
 pub struct Quotations {
-    /// Longest first, since one may contain another.
-    known: Vec<String>,
     shown: Vec<String>,
 }
 
 impl Quotations {
-    /// Returns the errors of git, Solr, the hosts, health checks and hooks that a status has.
-    pub fn of(status: &ClusterStatus) -> Quotations {
-        let known = &status.known;
-        let mut errors = Vec::new();
+    /// Returns the next row with its errors abridged, and without those that an earlier row has. Returns `None` if
+    /// the row begins with such an error.
+    pub fn condense(&mut self, row: &Phrase) -> Option<Phrase> {
+        let mut kept = Phrase::default();
+        for (text, kind) in row.pieces() {
+            if *kind != SpanKind::Quotation || text.len() < RECOGNIZED_MIN {
+                kept = kept.with(text, kind.clone());
+                continue;
+            }
 
-        errors.extend(known.git_failure.iter().map(|failure| failure.reason.clone()));
-        errors.extend(known.leader_git_failure.iter().map(|(_, why)| why.clone()));
-        errors.extend(known.heal_failure.clone());
-        if let Drift::Unknown(UnknownDrift::Failed(why)) = status.drift() {
-            errors.push(why.clone());
-        }
-        if let Some(poll) = known.obstacle() {
-            errors.extend(
-                poll.reasons
-                    .first()
-                    .filter(|_| poll.outcome == OutcomeWord::Failed)
-                    .cloned(),
-            );
-            errors.extend(poll.blockers.iter().filter_map(last_line_of_veto));
-        }
-
-        if let Some(reading) = status.reading() {
-            let verdicts = reading
-                .verdict
-                .iter()
-                .flat_map(|it| [&it.reason, &it.still_unhealthy]);
-            errors.extend(verdicts.flatten().cloned());
-            errors.extend(reading.after_sync.failures.iter().map(|it| it.reason.clone()));
-            let owed = reading.observation.follow_ups.known_owed();
-            errors.extend(owed.and_then(|owed| Some(owed.attempt.as_ref()?.reason.clone())));
-            errors.extend(reading.convergence().failure.iter().map(|it| it.error.clone()));
-            for host in &reading.cluster().hosts {
-                errors.extend(
-                    host.truncated_error()
-                        .into_iter()
-                        .chain(host.truncated_repair_error()),
-                );
+            // A headline capitalizes its first word.
+            let lower = text.to_ascii_lowercase();
+            if !self.shown.iter().any(|shown| is_same_error(shown, &lower)) {
+                self.shown.push(lower);
+                let room = LINE_PAIR.saturating_sub(row.len() - text.len()).max(KEPT_MIN);
+                kept = kept.with(&excerpt(text, room), SpanKind::Quotation);
+            } else if kept.is_empty() {
+                return None;
+            } else {
+                kept = kept.without_ending(&[':', ' ']);
             }
         }
-
-        let mut known: Vec<String> = errors
-            .iter()
-            .map(|error| printable(error).trim_end_matches('.').to_owned())
-            .filter(|error| error.len() >= RECOGNIZED_MIN)
-            .collect();
-        known.sort_by_key(|error| Reverse(error.len()));
-        Quotations {
-            known,
-            shown: Vec::new(),
-        }
-    }
-
-    /// Returns the text of the next row with its error abridged, or without the error if an earlier row has it.
-    /// Returns `None` if the row only repeats that error.
-    pub fn condense(&mut self, text: &str) -> Option<String> {
-        // A headline capitalizes its first word.
-        let lower = text.to_ascii_lowercase();
-        let place = |error: &String| Some((lower.find(&error.to_ascii_lowercase())?, error.len()));
-        let Some((start, length)) = self.known.iter().find_map(place) else {
-            return Some(text.to_owned());
-        };
-        let (before, rest) = text.split_at(start);
-        let (error, after) = rest.split_at(length);
-
-        let lower = error.to_ascii_lowercase();
-        if self.shown.iter().any(|shown| is_same_error(shown, &lower)) {
-            return (!before.is_empty()).then(|| format!("{}{after}", before.trim_end_matches([':', ' '])));
-        }
-        self.shown.push(lower);
-
-        let room = LINE_PAIR.saturating_sub(before.len() + after.len()).max(KEPT_MIN);
-        Some(format!("{before}{}{after}", excerpt(error, room)))
-    }
-}
-
-/// Returns the last line that a `[[before_sync]]` command printed before it refused a sync.
-pub(super) fn last_line_of_veto(blocker: &Blocker) -> Option<String> {
-    match blocker {
-        Blocker::Vetoed { output, .. } => output.last().cloned(),
-        _ => None,
+        Some(kept)
     }
 }
 

@@ -1,9 +1,8 @@
 //! The headline of a status.
 
 use treekeeper_model::cluster::StopNote;
-use treekeeper_model::counted;
+use treekeeper_model::{Phrase, counted, phrase};
 
-use crate::promotion::HEALTH_CHECK;
 use crate::status::reading::ReadingWithDrift;
 use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
@@ -16,22 +15,22 @@ pub(super) const UNSIGNED_STOP: &str = "by a host or a manual edit";
 
 impl ClusterStatus {
     /// Returns the sentence about the leading condition, or else about the state in ZooKeeper.
-    pub fn sentence(&self) -> String {
+    pub fn sentence(&self) -> Phrase {
         let known = &self.known;
         if let Some(why) = &known.outage {
             let last = self
                 .observed_at()
-                .map(|at| format!(" The last successful read was at {at}."));
-            return format!("The cluster cannot be read: {why}.{}", last.unwrap_or_default());
+                .map(|at| phrase!(" The last successful read was at {}.", at));
+            return phrase!("The cluster cannot be read: {}.{}", why, last.unwrap_or_default());
         }
         let Some(reading) = self.reading() else {
-            return "The daemon is starting.".to_owned();
+            return "The daemon is starting.".into();
         };
 
         if let Some(Condition::HostsBroken(broken)) = self.find(Kind::HostsBroken)
             && broken.has_stopped
         {
-            return format!("ALL STOP: {}.", broken.failure.of_hosts().trim_end_matches('.'));
+            return phrase!("ALL STOP: {}.", broken.failure.of_hosts().without_ending(&['.']));
         }
 
         // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
@@ -42,39 +41,43 @@ impl ClusterStatus {
             leading => leading,
         };
         match (leading, self.blockers().first()) {
-            (Some(Condition::UnreadRecord(why)), _) => format!("The health is unknown: {why}."),
+            (Some(Condition::UnreadRecord(why)), _) => phrase!("The health is unknown: {}.", why),
             (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => written_but(owed),
             (Some(Condition::Observing), _) if known.newest.is_some() => {
-                format!("{own} The tree is being compared with the deployed commit.")
+                phrase!("{} The tree is being compared with the deployed commit.", own)
             }
-            (Some(Condition::Observing), Some(reason)) => format!("{own} No commit is known yet: {reason}."),
-            (Some(Condition::Observing), None) => "The daemon is starting.".to_owned(),
+            (Some(Condition::Observing), Some(reason)) => {
+                phrase!("{} No commit is known yet: {}.", own, reason)
+            }
+            (Some(Condition::Observing), None) => "The daemon is starting.".into(),
             (None | Some(Condition::HostsConverging), Some(reason)) if self.has(Kind::GitDown) => {
-                format!("{own} Newer commits may be missing: {reason}.")
+                phrase!("{} Newer commits may be missing: {}.", own, reason)
             }
             (Some(Condition::Drifted(_)), _) => drifted(known, reading),
-            (Some(Condition::Incomparable(why)), _) => format!("Drift is unknown: {why}."),
+            (Some(Condition::Incomparable(why)), _) => phrase!("Drift is unknown: {}.", why),
             (Some(Condition::SyncsPaused(pause)), _) => pause.reported(),
             (Some(Condition::Standby), _) => {
                 let leader = known.leader.as_deref().unwrap_or("another replica");
-                format!("{own} This replica is on standby; the leader is {leader}.")
+                phrase!("{} This replica is on standby; the leader is {}.", own, leader)
             }
             (Some(leading), _) if !SHOWN_BY_READING.contains(&leading.kind()) => {
-                capitalized(leading.message().trim_end_matches('.')) + "."
+                leading.message().with_full_stop().capitalized()
             }
             _ => own,
         }
     }
 
     /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
-    pub fn headline(&self) -> String {
+    pub fn headline(&self) -> Phrase {
         let Some(failed) = self.failed_tree() else {
             if let Some(owed) = self.failing_search() {
                 return written_but(owed);
             }
             return self.rollback_headline().unwrap_or_else(|| match self.leading() {
                 // The notice of the restore follows.
-                Some(Condition::SyncsPaused(pause)) if pause.is_of_a_rewind() => self.briefing().headline,
+                Some(Condition::SyncsPaused(pause)) if pause.is_of_a_rewind() => {
+                    self.briefing().headline.into()
+                }
                 _ => self.sentence(),
             });
         };
@@ -83,27 +86,27 @@ impl ClusterStatus {
             Cause::Verdict(_) | Cause::Hosts(_) => "failed",
         };
         if self.has(Kind::Stopped) {
-            format!("ALL STOP: the deployed commit {fate} and is still live.")
+            phrase!("ALL STOP: the deployed commit {} and is still live.", fate)
         } else {
-            format!("The deployed commit {fate} and is still live.")
+            phrase!("The deployed commit {} and is still live.", fate)
         }
     }
 
     /// Returns the owed reload whose searches fail, unless a stop comes first. Users notice that failure, so it precedes
     /// any news of later commits.
-    pub(super) fn failing_search(&self) -> Option<&str> {
+    pub(super) fn failing_search(&self) -> Option<&Phrase> {
         if !self.has(Kind::SearchFails) || self.has(Kind::Stopped) {
             return None;
         }
-        self.reading()?.after_sync.owed.as_deref()
+        self.reading()?.after_sync.owed.as_ref()
     }
 
     /// Returns who has stopped the cluster and why, without a cause that is shown with the failed commit.
-    pub fn stop_origin(&self) -> Option<String> {
+    pub fn stop_origin(&self) -> Option<Phrase> {
         self.find(Kind::Stopped)?;
         Some(
             self.shown_stop_note()
-                .map_or(UNSIGNED_STOP.to_owned(), |note| note.reported()),
+                .map_or(UNSIGNED_STOP.into(), |note| note.reported()),
         )
     }
 
@@ -112,7 +115,7 @@ impl ClusterStatus {
             return None;
         };
         let mut note = note.clone()?;
-        if (note.by == HEALTH_CHECK || note.is_failure) && self.has(Kind::Failed) {
+        if note.is_automatic() && self.has(Kind::Failed) {
             note.reason = None;
         }
         Some(note)
@@ -133,30 +136,33 @@ const SHOWN_BY_READING: [Kind; 8] = [
 
 /// Capitalizes a sentence, unless it starts with something other than a plain word, such as a commit id.
 pub fn capitalized(text: &str) -> String {
-    let word = text.split(' ').next().unwrap_or_default();
-    let is_word = word.bytes().all(|byte| byte.is_ascii_lowercase()) && word.len() != 12;
-    match word.get(..1) {
-        Some(initial) if is_word => initial.to_uppercase() + &text[1..],
-        _ => text.to_owned(),
-    }
+    Phrase::from(text.to_owned()).capitalized().into()
 }
 
-fn written_but(owed: &str) -> String {
-    format!("The tree was written, but {owed}.")
+fn written_but(owed: &Phrase) -> Phrase {
+    phrase!("The tree was written, but {}.", owed)
 }
 
-fn drifted(known: &StatusInputs, cluster: &ReadingWithDrift) -> String {
+fn drifted(known: &StatusInputs, cluster: &ReadingWithDrift) -> Phrase {
     let contested = match known.contested.len() {
-        0 => String::new(),
-        count => format!("; {} drifted again after every heal", counted(count, "znode")),
+        0 => Phrase::default(),
+        count => phrase!("; {} drifted again after every heal", counted(count, "znode")),
     };
     let failure = known.heal_failure.as_ref();
-    let failure = failure.map_or(String::new(), |why| format!(" Self-healing failed: {why}."));
+    let failure = failure.map_or(Phrase::default(), |why| {
+        phrase!(" Self-healing failed: {}.", Phrase::quotation(why))
+    });
     let withheld = if known.is_heal_withheld {
-        format!(" {HEAL_WITHHELD}")
+        phrase!(" {}", HEAL_WITHHELD)
     } else {
-        String::new()
+        Phrase::default()
     };
     let drift = cluster.drift.counted();
-    format!("The tree has drifted: {drift}{contested}.{failure}{withheld}")
+    phrase!(
+        "The tree has drifted: {}{}.{}{}",
+        drift,
+        contested,
+        failure,
+        withheld
+    )
 }

@@ -2,15 +2,15 @@
 
 use jiff::Timestamp;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Phrase, Revision, counted, listed, printable};
+use treekeeper_model::{Phrase, Revision, counted, listed, phrase};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
 use super::briefing::HoldRow;
-use super::quotations::{Quotations, last_line_of_veto};
+use super::quotations::Quotations;
 use crate::promotion::{FailedChange, VerdictState};
 use crate::report::age;
-use crate::report::cluster::reading::Rows;
+use crate::report::cluster::reading::{Row, Rows};
 use crate::report::hint::Invocation;
 use crate::status::drift::Drift;
 use crate::status::{ClusterStatus, Condition, HealthReason, Kind, SyncReason};
@@ -41,20 +41,14 @@ impl ClusterStatus {
 
     /// Returns the status as text; safe to print.
     pub fn text(&self, subjects: &Subjects, reader: &Invocation, rows: Rows, now: Timestamp) -> String {
-        let mut lines = vec![self.headline(), row("state", self.word().into_str())];
+        let mut lines = vec![("state", self.word().into_str().into())];
         if let Some((_, cause)) = self.failure() {
-            lines.extend(
-                self.failure_lines(subjects)
-                    .iter()
-                    .map(|line| row("failed", line)),
-            );
-            lines.push(row("cause", &cause));
+            let failed = self.failure_lines(subjects).into_iter();
+            lines.extend(failed.map(|line| ("failed", line.into())));
+            lines.push(("cause", cause));
         }
         lines.extend(self.hold_lines(reader, rows));
-        lines.extend(
-            self.daemon_note()
-                .map(|note| row("daemon", &reader.complete(&note))),
-        );
+        lines.extend(self.daemon_note().map(|note| ("daemon", reader.complete(&note))));
 
         lines.extend(self.step_lines(subjects, reader, rows));
 
@@ -67,7 +61,7 @@ impl ClusterStatus {
         };
         let mut sync = self.sync();
         if sync.reason.is_none() && self.known.git_at().is_none() {
-            sync.message = "with the deployed commit; newer commits are unknown".to_owned();
+            sync.message = "with the deployed commit; newer commits are unknown".into();
         }
         let health = self.health();
         // The holds and the hosts have rows of their own.
@@ -87,9 +81,9 @@ impl ClusterStatus {
         ];
         for ((name, word, message), is_notable) in parts.into_iter().zip(is_notable) {
             match (rows, is_told(message)) {
-                (Rows::All, true) => lines.push(row(name, word)),
+                (Rows::All, true) => lines.push((name, word.into())),
                 (_, false) if rows == Rows::All || is_notable => {
-                    lines.push(row(name, &format!("{word}: {message}")))
+                    lines.push((name, phrase!("{}: {}", word, message)))
                 }
                 _ => {}
             }
@@ -99,63 +93,51 @@ impl ClusterStatus {
             let own = reading
                 .rows(self.branch_row(subjects, now), subjects, rows, now)
                 .into_iter();
-            lines.extend(own.filter(|line| {
-                rows == Rows::All
-                    || !["reload", "drift"]
-                        .iter()
-                        .any(|name| line.strip_prefix(&row(name, "")).is_some_and(is_told))
-            }));
+            let is_repeat = |(name, text): &Row| ["reload", "drift"].contains(name) && is_told(text);
+            lines.extend(own.filter(|row| rows == Rows::All || !is_repeat(row)));
         }
         for (name, text) in self.details(rows) {
             // Indented lines can be equal for two conflicts.
-            if text.starts_with(' ') || !(is_told(&text) || lines.iter().any(|line| line.contains(&text))) {
-                lines.push(row(name, &text));
+            let is_repeat = is_told(&text) || lines.iter().any(|(_, line)| line.contains(&*text));
+            if text.starts_with(' ') || !is_repeat {
+                lines.push((name, text));
             }
         }
-        let mut lines = Vec::from_iter(lines.iter().map(|line| printable(line).into_owned()));
-        if rows == Rows::Notable {
-            lines = self.condensed(&lines);
-        }
-        lines.join("\n") + "\n"
-    }
 
-    /// Returns the lines of the text with each error of another program once, and abridged.
-    fn condensed(&self, lines: &[String]) -> Vec<String> {
-        let mut quotations = Quotations::of(self);
-        let mut condense = |(number, line): (usize, &String)| {
-            let (label, text) = line.split_at_checked(if number == 0 { 0 } else { LABEL_WIDTH })?;
-            if label.starts_with("next") {
-                return Some(line.clone());
-            }
-            Some(format!("{label}{}", quotations.condense(text)?))
+        // A screen has each error of another program once, and abridged.
+        let mut quotations = Quotations::default();
+        let mut shown = |text: &Phrase| match rows {
+            Rows::Notable => quotations.condense(&text.printable()),
+            Rows::All => Some(text.printable()),
         };
-        lines.iter().enumerate().filter_map(&mut condense).collect()
+        let mut text = format!("{}\n", shown(&self.headline()).unwrap_or_default());
+        text.extend(
+            lines
+                .iter()
+                .filter_map(|(name, line)| Some(row(name, &shown(line)?))),
+        );
+        text
     }
 
     /// Returns a row for each step that is shown, and one that counts the others.
-    fn step_lines(&self, subjects: &Subjects, reader: &Invocation, rows: Rows) -> Vec<String> {
+    fn step_lines(&self, subjects: &Subjects, reader: &Invocation, rows: Rows) -> Vec<Row> {
         let all = self.listed_steps();
         let shown = match rows {
             Rows::Notable => self.decision(),
             Rows::All => all.clone(),
         };
-        let line = |step: &Step| {
-            row(
-                "next",
-                &reader.complete(&step.phrase_with(|id| subjects.name(id))),
-            )
-        };
+        let line = |step: &Step| ("next", reader.complete(&subjects.added_to(&step.phrase())));
         let mut lines = Vec::from_iter(shown.iter().map(line));
 
         if shown.len() < all.len() {
             let others = counted(all.len() - shown.len(), "other step");
-            lines.push(row("more", &format!("{others}; -v shows all")));
+            lines.push(("more", phrase!("{}; -v shows all", others)));
         }
         lines
     }
 
     /// Returns a row for each hold with the command that lifts it, unless the headline and the steps have all of that.
-    fn hold_lines(&self, reader: &Invocation, rows: Rows) -> Vec<String> {
+    fn hold_lines(&self, reader: &Invocation, rows: Rows) -> Vec<Row> {
         let holds = self.hold_rows();
         if let ([only], Rows::Notable) = (&holds[..], rows) {
             let text = only.text();
@@ -167,7 +149,7 @@ impl ClusterStatus {
         }
 
         let line = |hold: &HoldRow| {
-            let mut text = Phrase::from(hold.text());
+            let mut text = hold.text();
             if let Some(command) = &hold.command {
                 let lift = if hold.label == "stopped" && self.failed_tree().is_some() {
                     "; lifting it leaves the failed commit live: "
@@ -179,13 +161,13 @@ impl ClusterStatus {
                     .command(command.clone())
                     .needing(hold.role.into_str());
             }
-            row(hold.label, &reader.complete(&text))
+            (hold.label, reader.complete(&text))
         };
         holds.iter().map(line).collect()
     }
 
     /// Returns the messages that would repeat the cause of an incident.
-    pub fn incident_messages(&self) -> Vec<String> {
+    pub fn incident_messages(&self) -> Vec<Phrase> {
         if self.failure().is_none() {
             return Vec::new();
         }
@@ -228,12 +210,12 @@ impl ClusterStatus {
         let times = [(self.observed_at(), &zxid[..]), (self.known.drift_at, ", drift")];
         times
             .into_iter()
-            .filter_map(|(at, what)| Some(row("read at", &format!("{}{what}\n", at?))))
+            .filter_map(|(at, what)| Some(row("read at", &format!("{}{what}", at?))))
             .collect()
     }
 
     /// Returns the names and the texts of the last rows.
-    fn details(&self, shown: Rows) -> Vec<(&'static str, String)> {
+    fn details(&self, shown: Rows) -> Vec<Row> {
         let known = &self.known;
         let verdict = self
             .verdict()
@@ -250,12 +232,12 @@ impl ClusterStatus {
         for held in known
             .held_back
             .iter()
-            .filter(|held| shown == Rows::All || !sync.ends_with(&held.reason))
+            .filter(|held| shown == Rows::All || !sync.ends_with(&*held.reason))
         {
-            rows.push(("held", format!("{:.12} is held back: {}", held.commit, held.wait)));
+            rows.push(("held", phrase!("{} is held back: {}", held.commit, held.reason)));
         }
         if !known.contested.is_empty() {
-            rows.push(("contested", listed(&known.contested, CONTESTED_SHOWN_MAX)));
+            rows.push(("contested", listed(&known.contested, CONTESTED_SHOWN_MAX).into()));
         }
         rows.extend(self.notes().into_iter().map(|note| ("note", note)));
         rows.extend(self.problems().into_iter().map(|problem| ("problem", problem)));
@@ -263,13 +245,13 @@ impl ClusterStatus {
             known
                 .busy
                 .iter()
-                .map(|busy| ("busy", format!("{} since {}", busy.work, busy.since))),
+                .map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))),
         );
         rows
     }
 
     /// Returns why the next commit is not deployed, without the details that `plan` has and the holds that have rows.
-    fn brief_blockers(&self) -> Vec<String> {
+    fn brief_blockers(&self) -> Vec<Phrase> {
         let Some(poll) = self.known.obstacle() else {
             return Vec::new();
         };
@@ -279,8 +261,10 @@ impl ClusterStatus {
                 blocker,
                 Blocker::Stopped { .. } | Blocker::Pinned { .. } | Blocker::NotConverged { .. }
             ) {
-                reasons.push(blocker.to_string());
-                reasons.extend(last_line_of_veto(blocker));
+                reasons.push(blocker.phrase());
+            }
+            if let Blocker::Vetoed { output, .. } = blocker {
+                reasons.extend(output.last().map(|line| Phrase::quotation(line)));
             }
         }
         if !poll.is_gated() {
@@ -290,25 +274,25 @@ impl ClusterStatus {
     }
 
     /// Returns the facts that neither the sync status nor the health shows.
-    pub fn notes(&self) -> Vec<String> {
+    pub fn notes(&self) -> Vec<Phrase> {
         let unranked = [Kind::StopDue, Kind::OffPin, Kind::Ungated, Kind::HostsHolding]
             .into_iter()
             .filter_map(|kind| self.find(kind));
         unranked
             .map(Condition::message)
-            .chain(self.known.unfollowed.clone())
+            .chain(self.known.unfollowed.clone().map(Phrase::from))
             .collect()
     }
 
     /// Returns the row that names the branch, and says how far it is ahead.
-    fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
+    fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<Row> {
         let parts: Vec<String> = self
             .branch()
             .map(str::to_owned)
             .into_iter()
             .chain(self.branch_lead(subjects, now))
             .collect();
-        (!parts.is_empty()).then(|| format!("branch    {}", parts.join(", ")))
+        (!parts.is_empty()).then(|| ("branch", parts.join(", ").into()))
     }
 
     /// Returns how far the branch is ahead of the cluster, and when it was fetched.
@@ -343,5 +327,5 @@ impl ClusterStatus {
 }
 
 fn row(name: &str, value: &str) -> String {
-    format!("{name:<LABEL_WIDTH$}{value}")
+    format!("{name:<LABEL_WIDTH$}{value}\n")
 }

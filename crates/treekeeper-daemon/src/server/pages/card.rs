@@ -5,14 +5,13 @@
 use treekeeper_core::promotion::Wait;
 use treekeeper_core::report::fleet::{ClusterReport, StageReport};
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::{HoldRow, Quotations, capitalized};
+use treekeeper_core::report::status::{Quotations, capitalized};
 use treekeeper_core::status::{ClusterCondition, ClusterStatus, Condition, Kind};
-use treekeeper_model::{NAMED_BRIEF_MAX, Revision, counted, listed, short_version};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, SpanKind, counted, listed, phrase};
 
 use super::commit::Commit;
 use super::offers::{Offer, Offers};
-use super::sentences::origin;
-use super::{BAD, Frame, GOOD, PLAIN, Part, WAIT, tone};
+use super::{BAD, Frame, GOOD, PLAIN, Part, WAIT, sentences, tone};
 
 /// The clusters that are shown at once; the others are behind a summary.
 const SHOWN_MAX: usize = 4;
@@ -71,10 +70,10 @@ pub(super) struct Urgency {
     state: ClusterCondition,
 }
 
-/// A sentence, which the origin of a hold may complete.
+/// A sentence, and the parts of it that are compared with those of other clusters.
 struct Statement {
-    text: String,
-    hold: Option<HoldRow>,
+    text: Phrase,
+    key: String,
 }
 
 /// The distinct statements of a card, each with its clusters.
@@ -85,7 +84,7 @@ struct Statements<'a>(Vec<(Statement, Vec<&'a str>)>);
 struct Wording<'a> {
     frame: &'a Frame,
     own_commit: Option<&'a Revision>,
-    /// The short id of the other commit that was named last.
+    /// The id of the other commit that was named last.
     last_named: String,
     cluster_count: usize,
 }
@@ -113,7 +112,10 @@ impl Card {
             }
             steps.add(
                 &cluster.name,
-                cluster.first_step().map(|step| Statement::new(step.text())),
+                cluster
+                    .first_step()
+                    .and(status.steps().first())
+                    .map(|step| Statement::new(&step.description())),
             );
 
             let other_commit = cluster
@@ -132,7 +134,10 @@ impl Card {
         if causes.0.is_empty() {
             let ending = own_commit.map_or(".".to_owned(), |commit| format!(" at {commit:.12}."));
             let sentence = report.sentence.strip_suffix(&ending).unwrap_or(&report.sentence);
-            causes.0.push((Statement::new(sentence), Vec::new()));
+            causes.0.push((
+                Statement::new(&report.sentence.truncated(sentence.len())),
+                Vec::new(),
+            ));
         }
 
         let mut wording = Wording {
@@ -180,7 +185,7 @@ impl Card {
 /// Returns the causes of a cluster's state: its failure, its holds, and the other conditions that need a step.
 fn causes_of(status: &ClusterStatus) -> Vec<Statement> {
     let state = status.word();
-    let mut quotations = Quotations::of(status);
+    let mut quotations = Quotations::default();
     if state == ClusterCondition::Ok {
         // The headline of the page reports a failing fetch.
         let mut problems = status.problems();
@@ -195,7 +200,7 @@ fn causes_of(status: &ClusterStatus) -> Vec<Statement> {
     if let Some((commit, cause)) = status.failure() {
         let text = match status.failed_tree() {
             Some(_) => cause,
-            None => format!("{commit:.12} failed and was rolled back: {cause}"),
+            None => phrase!("{} failed and was rolled back: {}", commit, cause),
         };
         causes.extend(quotations.condense(&text).map(|text| Statement::new(&text)));
     }
@@ -219,11 +224,14 @@ fn causes_of(status: &ClusterStatus) -> Vec<Statement> {
         );
     }
 
-    for mut hold in status.hold_rows() {
-        hold.reason = hold.reason.and_then(|reason| quotations.condense(&reason));
+    for hold in status.hold_rows() {
+        // The time is not compared, since a hold reaches the clusters one by one.
+        let text = phrase!("{} {}", hold.label, sentences::hold(&hold));
+        let text = quotations.condense(&text).unwrap_or_default();
+        let key = text.replacing(|_, kind| (*kind == SpanKind::Time).then(Phrase::default));
         causes.push(Statement {
-            text: format!("{} {}", hold.label, hold.scope),
-            hold: Some(hold),
+            text,
+            key: key.into(),
         });
     }
     causes
@@ -248,31 +256,18 @@ impl Urgency {
 }
 
 impl Statement {
-    fn new(text: &str) -> Statement {
+    fn new(text: &Phrase) -> Statement {
         Statement {
-            text: text.trim_end_matches('.').to_owned() + ".",
-            hold: None,
+            text: text.with_full_stop(),
+            key: text.to_string(),
         }
-    }
-
-    /// Returns the parts that are compared. The time is not, since a hold reaches the clusters one by one.
-    fn key(&self) -> (&str, Option<&str>, Option<&str>) {
-        let hold = self.hold.as_ref();
-        let author = hold
-            .and_then(|hold| hold.author.as_ref())
-            .map(|(by, _)| by.as_str());
-        (&self.text, author, hold.and_then(|hold| hold.reason.as_deref()))
     }
 }
 
 impl<'a> Statements<'a> {
     fn add(&mut self, cluster: &'a str, statements: impl IntoIterator<Item = Statement>) {
         for statement in statements {
-            match self
-                .0
-                .iter_mut()
-                .find(|(known, _)| known.key() == statement.key())
-            {
+            match self.0.iter_mut().find(|(known, _)| known.key == statement.key) {
                 Some((_, clusters)) => clusters.push(cluster),
                 None => self.0.push((statement, vec![cluster])),
             }
@@ -285,8 +280,7 @@ impl Wording<'_> {
         let frame = self.frame;
         let mut remarks = Vec::new();
         for (statement, clusters) in statements.0.iter().take(REMARKS_MAX) {
-            let mut parts = frame.reworded(&statement.text, |word| self.mention(word, &statement.text));
-            parts.extend(statement.hold.iter().flat_map(origin));
+            let parts = frame.phrase(&statement.text.replacing(|_, kind| self.pronoun(kind)));
 
             let is_of_some = (1..self.cluster_count).contains(&clusters.len());
             let clusters = if is_of_some {
@@ -299,22 +293,15 @@ impl Wording<'_> {
         remarks
     }
 
-    /// Returns the words for a commit; `None` unless the word is the id of a known commit.
-    fn mention(&mut self, word: &str, sentence: &str) -> Option<String> {
-        let id = short_version(word);
-        if self
-            .own_commit
-            .is_some_and(|own| short_version(own.as_str()) == id)
-        {
-            return Some("this commit".to_owned());
+    /// Returns the words for the card's commit, and for the one that was named last.
+    fn pronoun(&mut self, kind: &SpanKind) -> Option<Phrase> {
+        let SpanKind::Commit(id) = kind else {
+            return None;
+        };
+        if self.own_commit.is_some_and(|own| own.as_str() == id) {
+            return Some("this commit".into());
         }
-
-        let name = self.frame.commit_name(word, sentence)?;
-        if self.last_named == id {
-            return Some("that commit".to_owned());
-        }
-        self.last_named = id;
-        Some(name)
+        (std::mem::replace(&mut self.last_named, id.clone()) == *id).then(|| "that commit".into())
     }
 }
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Phrase, ZnodePath, printable};
 use treekeeper_sync::plan::Origin;
 use treekeeper_sync::plan::display::Colour;
 
-use super::sentences::dated;
-use super::{BAD, GOOD, PLAIN, Part, ROWS_MAX, WAIT};
+use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
 use crate::server::form::address;
 
 /// The maximum number of changes that are expanded by default.
@@ -47,7 +46,7 @@ pub(super) struct ChangeView {
     /// The link to the znode's page, if the znode exists.
     pub(super) address: String,
     /// The time of the znode's last write, if that is shown.
-    pub(super) written: Vec<Part>,
+    pub(super) written: Phrase,
     /// The file and line that define the znode, and the commit that wrote them, if they were looked up.
     pub(super) place: String,
     pub(super) commit: String,
@@ -178,9 +177,9 @@ impl Root {
 impl ChangeView {
     /// Returns the view of one change, made from the lines that the command line prints for it.
     pub(super) fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
-        let mut lines = plan.lines_of(change).into_iter();
+        // The first line names the znode.
+        let lines = plan.lines_of(change).into_iter().skip(1);
         let path = printable(change.path.as_str()).into_owned();
-        let (_, first) = lines.next().unwrap_or((Colour::None, String::new()));
         let (tone, word) = match change.action {
             "create" => (GOOD, "create"),
             "change" => (WAIT, "change"),
@@ -191,10 +190,10 @@ impl ChangeView {
         ChangeView {
             tone,
             word,
-            // The first line may end with the time of the znode's last write, in parentheses.
-            written: first
-                .split_once("  (")
-                .map_or(Vec::new(), |(_, written)| dated(written.trim_end_matches(')'))),
+            written: plan
+                .last_write(change)
+                .map(|write| write.phrase())
+                .unwrap_or_default(),
             // `Changes::written` adds the defining line and its commit later.
             place: String::new(),
             commit: String::new(),

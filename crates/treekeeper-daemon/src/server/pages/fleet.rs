@@ -8,12 +8,12 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_core::promotion::Facts;
-use treekeeper_model::Revision;
+use treekeeper_model::{Phrase, Revision};
 
 use super::card::Card;
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
-use super::{BAD, Frame, GOOD, WAIT, commit, overview, sentences, show};
+use super::{BAD, Frame, GOOD, Part, WAIT, commit, overview, show};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 
@@ -31,10 +31,10 @@ const DESCRIBED_MAX: usize = 64;
 struct FleetPage {
     frame: Frame,
     /// Why a person is needed.
-    attention: Option<String>,
+    attention: Option<Phrase>,
     /// The color of the headline.
     tone: &'static str,
-    problems: Vec<String>,
+    problems: Vec<Phrase>,
     stages: Vec<Card>,
     pipeline: Pipeline,
     /// Whether the clusters have pages below `/clusters`.
@@ -66,12 +66,9 @@ pub(crate) async fn fleet(
     let facts = context.fleet.promoter.facts();
     let offers = Offers::new(&context, &caller, &facts);
 
-    let mut frame = Frame::new(&context, &caller, "/fleet", "Fleet")
+    let frame = Frame::new(&context, &caller, "/fleet", "Fleet")
         .live()
         .naming(&known);
-    for (_, status) in offers.statuses(None) {
-        frame.times.extend(sentences::times(&status));
-    }
     let card = |stage| Card::new(stage, &offers, &frame, &known);
     let stages: Vec<Card> = report.stages.iter().map(card).collect();
 
@@ -123,6 +120,14 @@ fn rows(facts: &Facts) -> Vec<Revision> {
 }
 
 impl FleetPage {
+    /// Returns the words of the headline, which are wrapped whole although names have hyphens.
+    fn words(&self, headline: &Phrase) -> Vec<String> {
+        let parts = self.frame.phrase(headline).into_iter();
+        let text =
+            String::from_iter(parts.map(|(Part::Text(text) | Part::Code(text) | Part::Time(text))| text));
+        text.split(' ').map(str::to_owned).collect()
+    }
+
     /// Returns whether no other stage is more troubled. A phone shows such a stage first.
     fn is_worst(&self, card: &Card) -> bool {
         card.urgency == self.stages.iter().filter_map(|other| other.urgency).min()

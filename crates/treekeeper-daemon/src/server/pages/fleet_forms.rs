@@ -14,7 +14,7 @@ use treekeeper_app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_na
 use treekeeper_app::service::SyncPreview;
 use treekeeper_core::promotion::{ClusterBlocker, Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_model::{CommandLine, NAMED_MAX, Revision, listed};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;
@@ -58,7 +58,7 @@ struct FormPage {
     pipeline: Pipeline,
     unlisted: usize,
     plan: FleetPlan,
-    warnings: Vec<String>,
+    warnings: Vec<Phrase>,
     /// Whether a rollback would be refused without its override.
     needs_force: bool,
     /// Why the caller cannot submit the form.
@@ -146,7 +146,7 @@ async fn page(
         .resolved(&facts, "", None)?;
         judged = context.permits_on_commit(caller, &facts, &request, role);
         if judged.is_ok() {
-            page.warnings = warnings(&request, &facts);
+            page.warnings = warnings(&request, &facts).into_iter().map(Phrase::from).collect();
             // Decide the request without storing the result, to learn whether it would be refused.
             judged = ruling(&request, &facts).map(drop);
             if judged.is_ok()
@@ -261,8 +261,8 @@ fn admitted<'a>(facts: &'a Facts, stage: usize, commit: &Revision) -> &'a [Revis
 }
 
 /// Returns each warning about an action once, with the clusters that it concerns.
-fn cluster_warnings(offers: &Offers, action: ActionKind, stage: Option<usize>) -> Vec<String> {
-    let mut names = BTreeMap::<String, Vec<&str>>::new();
+fn cluster_warnings(offers: &Offers, action: ActionKind, stage: Option<usize>) -> Vec<Phrase> {
+    let mut names = BTreeMap::<Phrase, Vec<&str>>::new();
     for (name, status) in offers.statuses(stage) {
         if let Some(warning) = warning(action, &status) {
             names.entry(warning).or_default().push(name);
@@ -270,7 +270,7 @@ fn cluster_warnings(offers: &Offers, action: ActionKind, stage: Option<usize>) -
     }
     names
         .iter()
-        .map(|(warning, names)| format!("in {}, {warning}", listed(names, NAMED_MAX)))
+        .map(|(warning, names)| phrase!("in {}, {}", listed(names, NAMED_MAX), warning))
         .collect()
 }
 

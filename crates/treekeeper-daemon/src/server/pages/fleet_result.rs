@@ -112,7 +112,7 @@ pub(crate) async fn page(
 impl ResultPage {
     fn sentences(&self) -> Vec<Phrase> {
         let sentence = |phrase: Phrase, text: &str| {
-            if phrase.spans().is_empty() {
+            if phrase.commands().is_empty() {
                 capitalized(text).into()
             } else {
                 phrase

@@ -13,6 +13,7 @@ use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::hosts::{HostRow, HostsReport};
 use treekeeper_core::status::hosts::HostState;
+use treekeeper_model::Phrase;
 use treekeeper_sync::operation::Timestamp;
 
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
@@ -93,7 +94,7 @@ struct Row {
     tone: &'static str,
     word: &'static str,
     /// The details of the state, such as its start or its reason.
-    detail: String,
+    detail: Phrase,
     error: String,
 }
 
@@ -102,10 +103,11 @@ impl Row {
     fn new(host: &HostRow) -> Row {
         let absence = (host.state == HostState::Missing).then(|| since(host.absence()));
         let drained = host.drained.as_ref().map(|drained| format!("drained {drained}"));
-        let details: Vec<String> = host
+        let details: Vec<Phrase> = host
             .distance()
             .into_iter()
             .chain(drained)
+            .map(Phrase::from)
             .chain(absence)
             .collect();
         let repair = host
@@ -124,16 +126,22 @@ impl Row {
             last: host.last.clone().unwrap_or_default(),
             tone: tone(host.state),
             word: host.state.into_str(),
-            detail: details.join("; "),
+            detail: Phrase::joined(&details, "; "),
             error: host.error.clone().or(repair).unwrap_or_default(),
         }
     }
 }
 
 /// Returns the description of a host's absence without the leading word "missing".
-pub(super) fn since(absence: &str) -> String {
-    let rest = absence.trim_start_matches("missing");
-    rest.trim_start_matches([',', ' ']).to_owned()
+pub(super) fn since(absence: &Phrase) -> Phrase {
+    absence.replacing(|text, _| {
+        Some(
+            text.strip_prefix("missing")?
+                .trim_start_matches([',', ' '])
+                .to_owned()
+                .into(),
+        )
+    })
 }
 
 pub(super) fn tone(state: HostState) -> &'static str {

@@ -8,7 +8,7 @@ use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{NAMED_BRIEF_MAX, counted, printable};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, counted, printable};
 
 use super::changes::ChangeView;
 use super::commit::Commit;
@@ -23,7 +23,7 @@ pub(super) struct Incident {
     /// Oldest first.
     pub(super) suspects: Vec<Suspect>,
     /// Such as the output of the health check.
-    pub(super) cause: String,
+    pub(super) cause: Phrase,
 }
 
 /// A commit behind a failure, or a range of commits that cannot be told apart.

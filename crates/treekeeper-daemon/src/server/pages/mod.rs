@@ -32,7 +32,7 @@ mod timeline;
 pub(super) mod tree;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -74,10 +74,8 @@ pub(crate) struct Frame {
     /// The sync status and the health, each with its label and its color.
     pub(crate) tags: Vec<Tag>,
     invocation: Invocation,
-    /// The names of the known commits in sentences, by id: the quoted subject, or else the short id.
+    /// The names of the known commits in sentences, by id.
     commit_names: BTreeMap<String, String>,
-    /// The times that treekeeper itself writes into sentences.
-    times: BTreeSet<String>,
     pub(crate) is_stopped: bool,
     /// Whether the header has the stop button; without a sign-in, its form explains how to get one.
     pub(crate) may_stop: bool,
@@ -129,12 +127,7 @@ impl Frame {
             tone: tone(report),
             tags: tags(&report.sync(), &report.health()).into(),
             invocation: context.invocation(),
-            commit_names: report
-                .commits()
-                .into_iter()
-                .map(|id| (id.clone(), short_version(&id)))
-                .collect(),
-            times: sentences::times(report),
+            commit_names: BTreeMap::new(),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
             // too, and its form explains how to sign in.
@@ -163,7 +156,6 @@ impl Frame {
             tags: Vec::new(),
             invocation: Invocation::default(),
             commit_names: BTreeMap::new(),
-            times: BTreeSet::new(),
             is_stopped: false,
             may_stop: false,
             has_fleet: false,

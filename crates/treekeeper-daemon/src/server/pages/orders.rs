@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use treekeeper_app::Problem;
 use treekeeper_app::duration::until;
 use treekeeper_app::service::{Answer, Preview, Query as ClusterQuery};
-use treekeeper_model::{CommandLine, Revision, shell_word, short_version};
+use treekeeper_model::{CommandLine, Phrase, Revision, shell_word, short_version};
 use treekeeper_sync::action::{ActionKind, Overrides};
 use treekeeper_sync::operation::Timestamp;
 
@@ -257,7 +257,7 @@ struct ActionFormPage {
     has_tokens: bool,
     /// Whether the commit of a rollback has failed, or was rolled back.
     is_rejected: bool,
-    warning: Option<String>,
+    warning: Option<Phrase>,
 }
 
 impl ActionFormPage {

@@ -17,7 +17,7 @@ use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
 use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
 use treekeeper_model::code::Code;
-use treekeeper_model::utc;
+use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -25,11 +25,10 @@ use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
 use super::incident::Incident;
 use super::orders::ActionForm;
-use super::sentences::origin;
 use super::solr::Collections;
 use super::steps::StepView;
 use super::timeline::Timeline;
-use super::{BAD, Frame, Part, may, show};
+use super::{BAD, Frame, may, sentences, show};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 use crate::supervisor::Snapshot;
@@ -56,7 +55,7 @@ struct Overview {
     frame: Frame,
     headline: String,
     /// The cause, the holds and the other facts, each with its label.
-    facts: Vec<(&'static str, Vec<Part>)>,
+    facts: Vec<(&'static str, Phrase)>,
     /// The deployed commit, and the newest one if it differs, each with its label.
     commits: Vec<(&'static str, Commit)>,
     /// When the cluster was read.
@@ -65,7 +64,7 @@ struct Overview {
     /// The outcome of the action that was just submitted.
     answers: Vec<Note>,
 
-    blockers: Vec<String>,
+    blockers: Vec<Phrase>,
     /// Both sides of each conflict.
     conflict_lines: Vec<String>,
     codes: Vec<&'static str>,
@@ -90,12 +89,12 @@ struct Overview {
 
 /// A row of the summary.
 enum Fact {
-    Sentence(&'static str, String),
+    Sentence(&'static str, Phrase),
     Hold(HoldRow),
 }
 
 impl Fact {
-    fn text(&self) -> String {
+    fn text(&self) -> Phrase {
         match self {
             Fact::Sentence(_, text) => text.clone(),
             Fact::Hold(hold) => hold.text(),
@@ -103,15 +102,14 @@ impl Fact {
     }
 
     /// Returns the label and the content. The reason of a hold loses an error that the page has already quoted.
-    fn shown(self, frame: &Frame, quotations: &mut Quotations) -> (&'static str, Vec<Part>) {
-        let mut hold = match self {
-            Fact::Sentence(label, text) => return (label, frame.words(text)),
-            Fact::Hold(hold) => hold,
-        };
-        hold.reason = hold.reason.and_then(|reason| quotations.condense(&reason));
-        let mut parts = frame.words(&hold.scope);
-        parts.extend(origin(&hold));
-        (hold.label, parts)
+    fn shown(self, quotations: &mut Quotations) -> (&'static str, Phrase) {
+        match self {
+            Fact::Sentence(label, text) => (label, text),
+            Fact::Hold(hold) => (
+                hold.label,
+                quotations.condense(&sentences::hold(&hold)).unwrap_or_default(),
+            ),
+        }
     }
 }
 
@@ -120,7 +118,7 @@ struct HostView {
     tone: &'static str,
     word: &'static str,
 
-    error: String,
+    error: Phrase,
 }
 
 impl HostView {
@@ -130,7 +128,7 @@ impl HostView {
             tone: tone(host.state),
             word: host.state.into_str(),
 
-            error: host.error.clone().unwrap_or_default(),
+            error: Phrase::quotation(host.error.as_deref().unwrap_or_default()),
         }
     }
 }
@@ -176,7 +174,7 @@ pub(crate) async fn overview(
         steps: report
             .steps()
             .iter()
-            .map(|step| StepView::new(step, &known, may))
+            .map(|step| StepView::new(step, may))
             .collect(),
         forms: forms(report).filter(|form| may(form.kind.role())).collect(),
 
@@ -205,9 +203,14 @@ fn commits(report: &ClusterStatus, known: &Commits) -> Vec<(&'static str, Commit
 }
 
 /// Returns the cause, the holds, and whatever else needs attention; none repeats an earlier one.
-fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
+fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
     let report = &snapshot.report;
-    let mut others = Vec::from_iter(snapshot.outage.clone().map(|why| ("unavailable", why)));
+    let mut others = Vec::from_iter(
+        snapshot
+            .outage
+            .clone()
+            .map(|why| ("unavailable", Phrase::from(why))),
+    );
     others.extend(report.problems().into_iter().map(|problem| ("warning", problem)));
     for condition in &report.conditions {
         match condition {
@@ -221,11 +224,11 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
             Condition::Watching(_) | Condition::Overdue(_) | Condition::Reloading(_) => {
                 others.push(("verdict", condition.message()))
             }
-            Condition::Drifted(_) => others.push(("drift", report.drift().counted())),
+            Condition::Drifted(_) => others.push(("drift", report.drift().reported())),
             Condition::HeldBack(held) => others.push(("held back", held.reason.clone())),
             Condition::Standby => others.push((
                 "standby",
-                format!(
+                phrase!(
                     "the leader is {}",
                     report.known.leader.as_deref().unwrap_or("another replica")
                 ),
@@ -234,12 +237,12 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
         }
     }
     if report.known.is_heal_withheld && report.has(Kind::Drifted) {
-        others.push(("note", HEAL_WITHHELD.to_owned()));
+        others.push(("note", HEAL_WITHHELD.into()));
     }
     if !report.known.contested.is_empty() {
         others.push((
             "contested",
-            format!(
+            phrase!(
                 "{} drifted again after every heal",
                 treekeeper_model::listed(&report.known.contested, LINES_MAX)
             ),
@@ -257,7 +260,7 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
             .map(Fact::text)
             .chain(incident.clone())
             .chain(failure.clone());
-        if !told.any(|told| told.contains(&text) || (!told.is_empty() && text.contains(&told))) {
+        if !told.any(|told| told.contains(&*text) || (!told.is_empty() && text.contains(&*told))) {
             facts.push(Fact::Sentence(label, text));
         }
     }
@@ -285,25 +288,25 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
     let hosts = failed.iter().map(|host| HostView::new(host)).chain(missing);
     let hosts = hosts.chain(others.iter().map(|host| HostView::new(host)));
 
-    let some = |lines: &[String]| {
-        let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
+    let some = |lines: &[Phrase]| {
+        let more = (lines.len() > LINES_MAX).then(|| phrase!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
     let total = report.convergence().map_or(0, |hosts| hosts.total);
     let Briefing { headline, cause } = report.briefing();
 
     // The cause quotes an error in full, so the holds and the hosts leave it out.
-    let mut quotations = Quotations::of(report);
+    let mut quotations = Quotations::default();
     for quoting in report.failure().map(|(_, cause)| cause).iter().chain(&cause) {
         quotations.condense(quoting);
     }
     let facts = facts(snapshot, cause);
     let (mut reasons, conflict_lines) = blockers(report);
-    reasons.retain(|reason| !facts.iter().any(|fact| fact.text().contains(reason)));
+    reasons.retain(|reason| !facts.iter().any(|fact| fact.text().contains(&**reason)));
 
     let facts = facts
         .into_iter()
-        .map(|fact| fact.shown(&frame, &mut quotations))
+        .map(|fact| fact.shown(&mut quotations))
         .collect();
     let mut hosts: Vec<HostView> = hosts.take(HOSTS_MAX).collect();
     for host in &mut hosts {
@@ -350,7 +353,7 @@ fn converged(report: &ClusterStatus) -> usize {
 }
 
 /// Returns why the next commit is not deployed, and the lines that show both sides of its conflicts.
-fn blockers(report: &ClusterStatus) -> (Vec<String>, Vec<String>) {
+fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
     let Some(poll) = report.known.obstacle() else {
         return Default::default();
     };
@@ -373,7 +376,7 @@ fn blockers(report: &ClusterStatus) -> (Vec<String>, Vec<String>) {
         if reason.code == Code::CONFLICT {
             sides = reason.details;
         } else {
-            texts.extend(reason.details);
+            texts.extend(reason.details.into_iter().map(Phrase::from));
         }
     }
     (texts, sides)

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::progress::{CommitState, StageProgress};
-use treekeeper_core::report::status::capitalized;
-use treekeeper_model::Revision;
+use treekeeper_model::{Phrase, Revision};
 use treekeeper_sync::operation::Timestamp;
 
 use super::commit::Commit;
@@ -102,12 +101,12 @@ impl Cell {
     }
 
     /// Returns the cell's detail as a sentence; for a superseded commit, it would only be noise.
-    pub(super) fn detail(&self) -> String {
+    pub(super) fn detail(&self) -> Phrase {
         let detail = &self.progress.detail;
         match self.progress.state {
-            CommitState::Superseded => String::new(),
+            CommitState::Superseded => Phrase::default(),
             _ if detail.starts_with("it ") || detail.starts_with("stage ") || detail.starts_with("the ") => {
-                capitalized(detail)
+                detail.clone().capitalized()
             }
             _ => detail.clone(),
         }

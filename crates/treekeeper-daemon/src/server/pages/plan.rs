@@ -12,7 +12,6 @@ use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::outcome::blockers;
 use treekeeper_core::report::follow_up::planned_reloads;
-use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
 use treekeeper_model::code::Code;
@@ -57,7 +56,7 @@ struct PlanPage {
 pub(super) struct Reason {
     /// The code that `explain` accepts, if there is one.
     pub(super) code: &'static str,
-    pub(super) text: String,
+    pub(super) text: Phrase,
     /// Further lines about the reason.
     pub(super) details: Vec<String>,
 }
@@ -210,7 +209,7 @@ async fn page(
                 .steps()
                 .iter()
                 .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_sync::action::Action::Unpin)))
-                .map(|step| StepView::new(step, &Commits::default(), |role| may(context, caller, role)))
+                .map(|step| StepView::new(step, |role| may(context, caller, role)))
                 .collect(),
             count: counted(plan.count(), "znode"),
             commit,

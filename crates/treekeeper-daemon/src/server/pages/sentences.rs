@@ -1,21 +1,11 @@
 //! Sentences on a page: commits are named by their subjects, and times become ages.
-//!
-//! A sentence can quote a user or another program, so only the commits and times that treekeeper knows are replaced.
 
-use std::collections::BTreeSet;
-
-use treekeeper_core::promotion::Wait;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::HoldRow;
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{Phrase, printable, short_version, utc};
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_model::{Phrase, SpanKind, phrase};
 
 use super::Frame;
-
-/// The characters that can follow a word.
-const PUNCTUATION: [char; 6] = [' ', '.', ',', ':', ';', ')'];
 
 /// A part of a sentence.
 pub(crate) enum Part {
@@ -26,120 +16,54 @@ pub(crate) enum Part {
 }
 
 impl Frame {
-    /// Like [`Frame::words`], with the reader's options in each command.
+    /// Returns the parts of a sentence, with the reader's options in each command.
     pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<Part> {
         let mut parts = Vec::new();
-        for (words, command) in phrase.parts() {
-            parts.extend(self.words(words));
-            parts.extend(command.map(|command| Part::Code(self.command(command))));
-        }
-        parts
-    }
-
-    /// Returns a sentence as it was written, except for the ids of known commits and for known times.
-    pub(crate) fn words(&self, text: impl AsRef<str>) -> Vec<Part> {
-        let text = text.as_ref();
-        self.reworded(text, |word| self.commit_name(word, text))
-    }
-
-    /// Like [`Frame::words`], with the words that `replacement` chooses in place of the ids of commits.
-    pub(super) fn reworded(
-        &self,
-        text: &str,
-        mut replacement: impl FnMut(&str) -> Option<String>,
-    ) -> Vec<Part> {
-        let mut parts = Vec::new();
-        let mut plain = String::new();
-        for word in text.split_inclusive(' ') {
-            let (bare, end) = word.split_at(word.trim_end_matches(PUNCTUATION).len());
-            if self.times.contains(bare) {
-                // An age takes no preposition: "last seen 2 min ago".
-                let before = plain.strip_suffix(" at ").map(|start| format!("{start} "));
-                parts.extend([Part::Text(before.unwrap_or(plain)), Part::Time(bare.to_owned())]);
-                plain = String::new();
-            } else {
-                plain += replacement(bare).as_deref().unwrap_or(bare);
+        for (text, kind) in phrase.pieces() {
+            // An age takes no preposition: "last seen 2 min ago".
+            if let (SpanKind::Time, Some(Part::Text(before))) = (kind, parts.last_mut())
+                && before.ends_with(" at ")
+            {
+                before.truncate(before.len() - "at ".len());
             }
-            plain += end;
+            parts.push(match kind {
+                SpanKind::Command(command, _) => Part::Code(self.command(command)),
+                SpanKind::Commit(id) => {
+                    Part::Text(self.commit_names.get(id).map_or(text, String::as_str).to_owned())
+                }
+                SpanKind::Time => Part::Time(text.to_owned()),
+                SpanKind::Words | SpanKind::Quotation => Part::Text(text.to_owned()),
+            });
         }
-        parts.push(Part::Text(plain));
         parts
-    }
-
-    /// Returns the name of a commit in a sentence; `None` unless the word is the id of a known commit.
-    pub(super) fn commit_name(&self, word: &str, sentence: &str) -> Option<String> {
-        let name = self.commit_names.get(word)?;
-        // A sentence that quotes the subject itself keeps the id.
-        if sentence.contains(name) {
-            return Some(short_version(word));
-        }
-        Some(name.clone())
     }
 
     /// Makes sentences name these commits by their subjects.
     pub(super) fn naming(mut self, known: &Commits) -> Frame {
         for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
-            let subject = quoted_subject(&commit.subject);
-            self.commit_names.insert(short_version(id), subject.clone());
-            self.commit_names.insert(id.clone(), subject);
+            self.commit_names
+                .insert(id.clone(), quoted_subject(&commit.subject));
         }
         self
     }
 }
 
-/// Returns who has set a hold, when and why. The reason stays exactly as its author wrote it.
-pub(super) fn origin(hold: &HoldRow) -> Vec<Part> {
-    let mut parts = Vec::new();
-    if let Some((by, at)) = &hold.author {
-        parts.extend([Part::Text(format!("by {by}, ")), Part::Time(at.clone())]);
-    }
-    if let Some(reason) = &hold.reason {
-        parts.push(Part::Text(format!(": {}", printable(reason))));
-    }
-    parts
-}
-
-/// Returns the times in the sentences about a cluster, as they are written there.
-pub(super) fn times(status: &ClusterStatus) -> BTreeSet<String> {
-    let known = &status.known;
-    let mut times = BTreeSet::new();
-
-    let authors = status.hold_rows().into_iter().filter_map(|hold| hold.author);
-    times.extend(authors.map(|(_, at)| at));
-    times.extend(known.git_failure.iter().map(|failure| failure.since.to_string()));
-    times.extend(
-        known
-            .leader_git_failure
-            .iter()
-            .map(|(since, _)| since.to_string()),
-    );
-    times.extend(known.held_back.iter().filter_map(|held| match held.wait {
-        Wait::Window { opens_at: time } | Wait::Freeze { until: time, .. } => Some(utc(time)),
-        _ => None,
-    }));
-
-    // These phrases quote no other text.
-    let absences = status.missing().iter().map(|host| host.absence.clone());
-    for phrase in absences.chain(known.pauses().iter().map(|pause| pause.scope())) {
-        times.extend(times_in(&phrase));
-    }
-    times
-}
-
-/// Returns a phrase that quotes no other text, with all of its times as ages.
-pub(super) fn dated(phrase: &str) -> Vec<Part> {
-    let frame = Frame {
-        times: times_in(phrase).collect(),
-        ..Frame::bare("")
-    };
-    frame.words(phrase)
-}
-
-fn times_in(phrase: &str) -> impl Iterator<Item = String> {
-    let words = phrase.split(' ').map(|word| word.trim_end_matches(PUNCTUATION));
-    words
-        .filter(|word| word.parse::<Timestamp>().is_ok())
-        .map(str::to_owned)
+/// Returns the scope of a hold, and who has set it, when and why.
+pub(super) fn hold(hold: &HoldRow) -> Phrase {
+    let author = hold
+        .author
+        .as_ref()
+        .map(|(by, at)| phrase!("by {}, {}", by, Phrase::time(at)));
+    let reason = hold
+        .reason
+        .as_ref()
+        .map(|reason| phrase!(": {}", reason.printable()));
+    phrase!(
+        "{}{}{}",
+        hold.scope,
+        author.unwrap_or_default(),
+        reason.unwrap_or_default()
+    )
 }
 
 #[cfg(test)]
@@ -147,27 +71,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_known_commit_ids_are_shortened() {
-        let known = "0defaced".repeat(5);
-        let other = "c0ffee00".repeat(5);
+    fn commits_and_times_in_a_quotation_stay_as_they_are() {
+        let id = "0123456789abcdef0123456789abcdef01234567";
+        let time = "2026-01-05T09:00:00Z";
         let mut frame = Frame::bare("");
-        frame.commit_names.insert(known.clone(), short_version(&known));
+        frame.commit_names.insert(id.to_owned(), "\"Tune\"".to_owned());
 
-        let rest = format!("/releases/{known} has {other} -> `x` at 2026-01-05T11:00:00+02:00");
-        let parts = frame.words(format!("at {known}, {rest}"));
-        assert!(matches!(&parts[..], [Part::Text(text)] if *text == format!("at 0defaced0def, {rest}")));
-    }
-
-    #[test]
-    fn only_known_times_become_ages() {
-        let mut frame = Frame::bare("");
-        frame.times.insert("2026-01-05T09:00:00Z".to_owned());
-
-        let parts = frame.words("last seen at 2026-01-05T09:00:00Z: down at 2026-01-05T08:00:00Z");
-        assert!(matches!(
-            &parts[..],
-            [Part::Text(before), Part::Time(_), Part::Text(after)]
-                if before == "last seen " && after == ": down at 2026-01-05T08:00:00Z"
-        ));
+        let quoted = Phrase::quotation(&format!("{id:.12} is down at {time}"));
+        let sentence = phrase!(
+            "{} was last seen at {}: {}",
+            Phrase::commit(id),
+            Phrase::time(time),
+            quoted
+        );
+        let shown = frame.phrase(&sentence).into_iter().map(|part| match part {
+            Part::Text(text) | Part::Code(text) => text,
+            Part::Time(_) => "AGE".to_owned(),
+        });
+        assert_eq!(
+            String::from_iter(shown),
+            "\"Tune\" was last seen AGE: 0123456789ab is down at 2026-01-05T09:00:00Z"
+        );
     }
 }

@@ -1,11 +1,8 @@
 //! A cluster's next steps as buttons beside their commands (`steps.html`), and the warnings of forms.
 
-use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::capitalized;
 use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{CommandLine, ZnodePath, short_version};
+use treekeeper_model::{CommandLine, Phrase, ZnodePath, phrase};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{
     Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
@@ -15,7 +12,7 @@ use crate::server::form::address;
 
 /// A step as a page shows it.
 pub(super) struct StepView {
-    pub(super) text: String,
+    pub(super) text: Phrase,
     pub(super) button: Option<Button>,
     /// The role that the step needs, if the caller lacks it.
     pub(super) needs: Option<&'static str>,
@@ -36,18 +33,14 @@ pub(super) struct Button {
 
 impl StepView {
     /// Returns the view of a step; `may` returns whether the caller has a role.
-    pub(super) fn new(step: &Step, known: &Commits, may: impl Fn(Role) -> bool) -> StepView {
-        let name = |id: &str| match known.get(id) {
-            Some(commit) if !commit.subject.is_empty() => quoted_subject(&commit.subject),
-            _ => short_version(id),
-        };
+    pub(super) fn new(step: &Step, may: impl Fn(Role) -> bool) -> StepView {
         let is_permitted = may(step.role());
         let fetches = matches!(
             step.action,
             Some(StepAction::Show(Subject::NewStatus | Subject::Fetch))
         );
         StepView {
-            text: capitalized(&step.description(name)),
+            text: step.description().capitalized(),
             button: if is_permitted { Button::of_step(step) } else { None },
             needs: (!is_permitted).then(|| step.role().into_str()),
             fetches,
@@ -173,13 +166,13 @@ pub(super) fn sync_title(overrides: &Overrides) -> &'static str {
 }
 
 /// Returns why an action would not have the expected effect on a cluster, as a sentence about it.
-pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<String> {
+pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Phrase> {
     let failed = status
         .failed_tree()
-        .map(|failed| format!("the failed commit {:.12} ({})", failed.commit, failed.reason()));
+        .map(|failed| phrase!("the failed commit {} ({})", failed.commit, failed.reason()));
     let held_by = |kinds: &[Kind]| {
         let hold = kinds.iter().find_map(|kind| status.find(*kind))?;
-        Some(format!("nothing is deployed yet, because {}", hold.message()))
+        Some(phrase!("nothing is deployed yet, because {}", hold.message()))
     };
 
     let relapse = || {
@@ -189,8 +182,8 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
         let Condition::RolledBack(verdict) = status.find(Kind::RolledBack)? else {
             return None;
         };
-        Some(format!(
-            "{:.12} failed in this cluster; review the plan to make sure that the next sync does not \
+        Some(phrase!(
+            "{} failed in this cluster; review the plan to make sure that the next sync does not \
              reintroduce the failed change",
             verdict.commit
         ))
@@ -198,15 +191,15 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
 
     match action {
         ActionKind::Resume if failed.is_none() => relapse(),
-        ActionKind::Resume if status.has(Kind::Stopped) => Some(format!(
+        ActionKind::Resume if status.has(Kind::Stopped) => Some(phrase!(
             "resuming keeps {} live; roll back instead, unless that commit is not the cause",
             failed?
         )),
-        ActionKind::Heal => Some(format!(
+        ActionKind::Heal => Some(phrase!(
             "healing overwrites any hotfix with the values of {}",
             failed?
         )),
-        ActionKind::Sync => Some(format!(
+        ActionKind::Sync => Some(phrase!(
             "{} is live; check that this plan fixes the failure",
             failed?
         )),

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterVersion, DataVersion, LiveNode, LiveTree, NAMED_MAX, Observed, RecordFault, Text, ZnodePath,
-    listed, printable,
+    ClusterVersion, DataVersion, LiveNode, LiveTree, NAMED_MAX, Observed, Phrase, RecordFault, Text,
+    ZnodePath, listed, phrase, printable,
 };
 
 /// The parent of the roster entries. A host's agent writes its entry when it starts and when it deploys.
@@ -186,14 +186,18 @@ impl RosterEntry {
     }
 
     /// Describes since when a host without a znode is missing, as the end of a sentence; safe to print.
-    pub fn absence(&self) -> String {
+    pub fn absence(&self) -> Phrase {
         let absence = match (&self.missed, self.last.as_str()) {
-            (Some(missed), _) => format!("missing since {}", printable(missed)),
-            (None, "") => "missing".to_owned(),
-            (None, last) => format!("missing, last seen at {}", printable(last)),
+            (Some(missed), _) => phrase!("missing since {}", Phrase::time(&printable(missed))),
+            (None, "") => "missing".into(),
+            (None, last) => phrase!("missing, last seen at {}", Phrase::time(&printable(last))),
         };
         match self.unfinished_commit() {
-            Some(commit) => format!("{absence}, while deploying {:.12}", printable(commit)),
+            Some(commit) => phrase!(
+                "{}, while deploying {}",
+                absence,
+                Phrase::commit(&printable(commit))
+            ),
             None => absence,
         }
     }

@@ -12,7 +12,8 @@ use super::roots::{self, RootNames, Roots};
 use super::stop::hold_origin;
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, STATE_PATH, StopNote};
 use crate::{
-    ClusterVersion, DataVersion, Observed, RecordFault, Revision, SecretPaths, Zxid, hex, json_value,
+    ClusterVersion, DataVersion, Observed, Phrase, RecordFault, Revision, SecretPaths, Zxid, hex, json_value,
+    phrase,
 };
 
 /// The only schema of the state node that this release writes and reads.
@@ -78,9 +79,9 @@ pub struct Pin {
 
 impl Pin {
     /// Describes the pinned commit and the pin's origin, as the end of a sentence; safe to print.
-    pub fn reported(&self) -> String {
-        format!(
-            "at {:.12} {}",
+    pub fn reported(&self) -> Phrase {
+        phrase!(
+            "at {} {}",
             self.commit,
             hold_origin(&self.by, &self.at, self.reason.as_deref())
         )

@@ -4,8 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
-use crate::{ClusterVersion, Revision, abridged, printable};
+use crate::{ClusterVersion, Fragment, Phrase, Revision, abridged, phrase};
 
+/// The author of the stops and rollbacks that follow a failed deployment.
+pub const HEALTH_CHECK: &str = "the health check";
 /// The maximum number of failing hosts that are shown at once; more would hide the first.
 pub const ERRORS_SHOWN_MAX: usize = 10;
 /// The maximum number of characters shown of the start of a host's error; half as many are shown of its end.
@@ -31,15 +33,30 @@ pub struct StopNote {
 }
 
 /// Returns who has set a hold, when and why, as the end of a sentence; safe to print.
-pub fn hold_origin(by: &str, at: &str, reason: Option<&str>) -> String {
-    let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
-    printable(&format!("by {by} since {at}{why}")).into_owned()
+pub fn hold_origin(by: &str, at: &str, reason: Option<impl Fragment>) -> Phrase {
+    let why = reason.map(|reason| phrase!(": {}", reason)).unwrap_or_default();
+    phrase!("by {} since {}{}", by, Phrase::time(at), why).printable()
 }
 
 impl StopNote {
     /// Returns who, when and why, as the end of a sentence about a stop; safe to print.
-    pub fn reported(&self) -> String {
-        hold_origin(&self.by, &self.at, self.reason.as_deref())
+    pub fn reported(&self) -> Phrase {
+        hold_origin(&self.by, &self.at, self.reason_phrase())
+    }
+
+    /// Returns whether the failure of a commit has raised the stop.
+    pub fn is_automatic(&self) -> bool {
+        self.is_failure || self.by == HEALTH_CHECK
+    }
+
+    /// Returns the reason, which quotes an error unless a person has written it.
+    pub fn reason_phrase(&self) -> Option<Phrase> {
+        let reason = self.reason.clone()?;
+        Some(if self.is_automatic() {
+            Phrase::quotation(&reason)
+        } else {
+            reason.into()
+        })
     }
 
     /// Returns whether this is the note of the stop that `/hosts` is at, and not of an earlier one.

@@ -202,7 +202,7 @@ impl daemon::Process for Process {
             state: status.summary().into_str(),
             commit: status.commit().map(ToString::to_string),
             target: status.target().map(ToString::to_string),
-            reasons: status.blockers().to_vec(),
+            reasons: status.blockers().iter().map(ToString::to_string).collect(),
             is_locked_out: known
                 .poll
                 .as_ref()

@@ -100,7 +100,7 @@ impl Reading<'_> {
             .stored_stop
             .clone()
             .map(|note| Blocker::Stopped {
-                note: Some(note),
+                note: Some(note.into()),
                 since: None,
                 hosts: Vec::new(),
             });

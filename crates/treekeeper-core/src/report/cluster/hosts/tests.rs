@@ -152,7 +152,9 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
                 crate::report::reading::Rows::All,
                 NOW.parse().unwrap(),
             )
-            .join("\n"),
+            .iter()
+            .map(|(_, text)| text.to_string())
+            .collect(),
     ] {
         assert!(
             text.contains("skipped the canary db-1, which was offline"),

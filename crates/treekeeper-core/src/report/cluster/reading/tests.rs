@@ -81,8 +81,11 @@ fn long_host_list_is_summarized_and_names_lagging_hosts() {
     assert_eq!(
         report.host_lines(),
         [
-            "host      web-7  v0  behind",
-            "hosts     30 total: 0 failed, 1 behind, 0 missing; `hosts` shows the full list",
+            ("host", "web-7  v0  behind".into()),
+            (
+                "hosts",
+                "30 total: 0 failed, 1 behind, 0 missing; `hosts` shows the full list".into()
+            ),
         ]
     );
 }

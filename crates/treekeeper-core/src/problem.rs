@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::fmt;
 
-use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Remedy;
+use treekeeper_model::{Phrase, phrase};
 use treekeeper_sync::operation::Failure;
 
 /// The kind of a problem, which determines a command's exit code or a response's status.
@@ -108,7 +108,7 @@ impl Problem {
 
     /// Prefixes the message with the name of its subject.
     pub fn prefixed(mut self, subject: &str) -> Problem {
-        self.failure.message.insert_str(0, &format!("{subject}: "));
+        self.failure.message = phrase!("{}: {}", subject, self.failure.message);
         self
     }
 

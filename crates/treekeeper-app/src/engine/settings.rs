@@ -13,8 +13,8 @@ use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_model::{
-    Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable,
-    quoted,
+    Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, phrase,
+    printable, quoted,
 };
 use treekeeper_sources::layer::validation::Rule;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
@@ -268,10 +268,11 @@ fn of_one(file: SourceFile, revision: &Revision) -> Result<RepositorySettings, F
             format!(":{}", before.split(|byte| *byte == b'\n').count())
         };
         let hint = fault.hint();
-        Failure::new(format!(
-            "{}{} in commit {revision:.12}: {}",
+        Failure::of_phrase(phrase!(
+            "{}{} in commit {}: {}",
             printable(&file.name),
             fault.span.map(line).unwrap_or_default(),
+            revision,
             fault.message
         ))
         .with_code(SettingsFault::CODE)
@@ -328,7 +329,7 @@ mod tests {
                 .map(Glob::as_str)
                 .collect::<Vec<_>>()
                 .join(" "),
-            Err(failure) => failure.message,
+            Err(failure) => failure.message.into(),
         }
     }
 

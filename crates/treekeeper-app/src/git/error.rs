@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strum::Display;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Phrase, listed, phrase, shell_word};
+use treekeeper_model::{Phrase, SpanKind, listed, phrase, shell_word};
 
 use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, fetch_hint, is_outage};
 use super::text::escape;
@@ -229,10 +229,7 @@ pub enum GitError {
         detail: String,
     },
     /// The configured directory is not in the commit: that never means "delete all".
-    #[error(
-        "directory {path} is not in commit {revision}{}",
-        if moved_to.is_empty() { String::new() } else { format!("; tree files or mounts are in {}", escape(&listed(moved_to, 5))) }
-    )]
+    #[error("{}", self.phrase())]
     DirectoryMissing {
         /// The directories that have tree files or a repository file.
         moved_to: Vec<String>,
@@ -241,7 +238,7 @@ pub enum GitError {
         revision: String,
     },
     /// The configured directory is not a directory in this commit.
-    #[error("{path} is {kind} in commit {revision}, not a directory")]
+    #[error("{}", self.phrase())]
     NotADirectory {
         path: String,
         /// The entry's actual kind.
@@ -302,6 +299,37 @@ fn shown(path: &Path) -> String {
 }
 
 impl GitError {
+    /// Returns the message with its commit as data.
+    pub fn phrase(&self) -> Phrase {
+        let commit = |id: &str| Phrase::default().with(id, SpanKind::Commit(id.to_owned()));
+        match self {
+            GitError::DirectoryMissing {
+                moved_to,
+                path,
+                revision,
+            } => {
+                let missing = phrase!("directory {} is not in commit {}", path, commit(revision));
+                if moved_to.is_empty() {
+                    return missing;
+                }
+                phrase!(
+                    "{}; tree files or mounts are in {}",
+                    missing,
+                    escape(&listed(moved_to, 5))
+                )
+            }
+            GitError::NotADirectory { path, kind, revision } => {
+                phrase!(
+                    "{} is {} in commit {}, not a directory",
+                    path,
+                    kind.to_string(),
+                    commit(revision)
+                )
+            }
+            _ => self.to_string().into(),
+        }
+    }
+
     /// Returns the code that `explain` describes.
     pub fn code(&self) -> Code {
         match self {

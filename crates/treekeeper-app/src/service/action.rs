@@ -583,5 +583,5 @@ async fn add_failures(ending: &mut Ending, connection: &Connection) {
 
 fn is_without_session(line: &Line) -> bool {
     matches!(line, Line::Problem { code: Some(code), text, .. }
-        if WITHOUT_SESSION.contains(code) || *text == Failure::interrupted_before_writing().message)
+        if WITHOUT_SESSION.contains(code) || **text == *Failure::interrupted_before_writing().message)
 }

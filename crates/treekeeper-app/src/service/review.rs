@@ -10,7 +10,7 @@ use treekeeper_core::report::ending::Ending;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Revision, ZnodePath, listed, printable};
+use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Revision, ZnodePath, listed, printable};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
 use treekeeper_sync::snapshot::Snapshot;
@@ -37,7 +37,7 @@ enum BaseFiles {
     Valid(Box<ValidFiles>),
     Absent,
     /// The first error.
-    Invalid(String),
+    Invalid(Phrase),
 }
 
 impl ClusterService {
@@ -84,7 +84,7 @@ impl ClusterService {
         let (old, fault) = match files {
             BaseFiles::Valid(files) => (Some(files.desired), None),
             BaseFiles::Absent => (None, None),
-            BaseFiles::Invalid(fault) => (None, Some(fault)),
+            BaseFiles::Invalid(fault) => (None, Some(commits.with_real_ids(&fault).to_string())),
         };
         let mut encrypted_changes = BTreeSet::new();
         match (&fault, &receipt.plan) {
@@ -148,7 +148,9 @@ fn read(source: &mut RepositorySource, commit: &Revision, settings: &Settings) -
         Ok(Ok(files)) => return Ok(BaseFiles::Valid(Box::new(files))),
         Ok(Err(diagnostics)) => Outcome::Invalid(diagnostics),
         Err(failure) if failure.code == Some(Code::NO_DIRECTORY) => return Ok(BaseFiles::Absent),
-        Err(failure) if needs_another_commit(&Outcome::Failed(failure.clone())) => Outcome::Failed(failure),
+        Err(failure) if needs_another_commit(&Outcome::Failed(failure.clone())) => {
+            return Ok(BaseFiles::Invalid(failure.message));
+        }
         Err(failure) => return Err(failure.into()),
     };
     let receipt = Receipt {

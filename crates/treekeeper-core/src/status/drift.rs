@@ -106,9 +106,11 @@ impl Drift {
             (Outcome::Planned, _) if receipt.is_overtaken => Drift::Unknown(UnknownDrift::overtaken()),
             (Outcome::Planned, Some(plan)) => Drift::of(&plan.changes, plan.acls.differing()),
             (Outcome::Failed(failure), _) if failure.code == Some(Code::NO_REVISION) => {
-                Drift::Unknown(UnknownDrift::Removed(failure.message.clone()))
+                Drift::Unknown(UnknownDrift::Removed(failure.message.to_string()))
             }
-            (Outcome::Failed(failure), _) => Drift::Unknown(UnknownDrift::Failed(failure.message.clone())),
+            (Outcome::Failed(failure), _) => {
+                Drift::Unknown(UnknownDrift::Failed(failure.message.to_string()))
+            }
             _ => Drift::Unknown(UnknownDrift::Unplannable),
         }
     }

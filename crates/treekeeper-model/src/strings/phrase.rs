@@ -41,12 +41,14 @@ pub enum SpanKind {
     Words,
     /// A command, and the least role that may run it through a daemon, if that is known.
     Command(CommandLine, Option<String>),
-    /// The short form of this commit id.
+    /// This commit id, or its start.
     Commit(String),
     /// A time in RFC 3339.
     Time,
     /// The error of another program, which a screen shows once and may abridge.
     Quotation,
+    /// A person's reason, which is never abridged, but may repeat a quotation.
+    Reason,
 }
 
 /// A commit in a text.

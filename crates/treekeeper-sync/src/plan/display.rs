@@ -15,7 +15,7 @@ pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{NAMED_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase, utc};
+use treekeeper_model::{NAMED_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase};
 
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,

@@ -306,7 +306,7 @@ impl Shell for Driver<'_> {
         Box::pin(async {
             Ok(sending
                 .await
-                .unwrap_or_else(|interrupted| CommitAnswer::Unknown(interrupted.message)))
+                .unwrap_or_else(|interrupted| CommitAnswer::Unknown(interrupted.message.into())))
         })
     }
 

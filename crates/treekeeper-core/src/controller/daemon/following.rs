@@ -173,7 +173,7 @@ impl<P: Process> Daemon<P> {
             self.known.git_failure = fetched.failure.map(|(since, failure)| GitFailure {
                 since,
                 fix: P::Service::fetch_fix(&failure),
-                reason: failure.message,
+                reason: failure.message.into(),
             });
             self.known.behind = self.behind_source();
         }

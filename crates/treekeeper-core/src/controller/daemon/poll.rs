@@ -198,7 +198,7 @@ impl<P: Process> Daemon<P> {
             .map_or_else(|| self.time(), |failure| failure.since);
         self.known.git_failure = Some(GitFailure {
             since,
-            reason: failure.message.clone(),
+            reason: failure.message.to_string(),
             fix: P::Service::fetch_fix(failure),
         });
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::Revision;
 use treekeeper_model::subjects::named_commit;
+use treekeeper_model::{Phrase, Revision, SpanKind};
 use treekeeper_sync::operation::{Outcome, Receipt};
 
 /// The merge base of a pull request, as reported with a plan.
@@ -58,22 +58,21 @@ impl ReviewedCommits {
         receipt.revision = Some(self.head.clone());
         receipt.subject.clone_from(&self.subject);
         receipt.branch = None;
-
-        let failure = match &mut receipt.outcome {
-            Outcome::Failed(failure) => Some(&mut failure.message),
-            _ => None,
-        };
-        for text in receipt
-            .warnings
-            .iter_mut()
-            .chain(&mut receipt.notes)
-            .chain(failure)
-        {
-            for (copy, commit) in self.copies.iter().zip([&self.base.commit, &self.head]) {
-                *text = text
-                    .replace(copy, commit.as_str())
-                    .replace(&format!("{copy:.12}"), &format!("{commit:.12}"));
-            }
+        if let Outcome::Failed(failure) = &mut receipt.outcome {
+            failure.message = self.with_real_ids(&failure.message);
         }
+    }
+
+    /// Returns a message about the copies as one about the commits.
+    pub fn with_real_ids(&self, message: &Phrase) -> Phrase {
+        let real = [&self.base.commit, &self.head];
+        message.replacing(|text, kind| {
+            let place = self
+                .copies
+                .iter()
+                .position(|copy| *kind == SpanKind::Commit(copy.clone()))?;
+            let digits = text.len();
+            Some(format!("{:.digits$}", real[place]).into())
+        })
     }
 }

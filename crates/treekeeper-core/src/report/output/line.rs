@@ -84,7 +84,7 @@ pub fn of_failure(word: Word, failure: &Failure, command: Command) -> Vec<Line> 
     let problem = Line::Problem {
         word,
         code: failure.code,
-        text: failure.message.clone(),
+        text: failure.message.to_string(),
     };
     let hint = sentences(&failure.remedies, command).map(Line::Hint);
     [problem].into_iter().chain(hint).collect()

@@ -23,6 +23,10 @@ impl Quotations {
     pub fn condense(&mut self, row: &Phrase) -> Option<Phrase> {
         let mut kept = Phrase::default();
         for (text, kind) in row.pieces() {
+            if *kind == SpanKind::Reason {
+                kept = kept.words(&self.without_repeat(text));
+                continue;
+            }
             if *kind != SpanKind::Quotation || text.len() < RECOGNIZED_MIN {
                 kept = kept.with(text, kind.clone());
                 continue;
@@ -41,6 +45,18 @@ impl Quotations {
             }
         }
         Some(kept)
+    }
+
+    /// Returns a person's reason without an error that was shown.
+    fn without_repeat(&self, reason: &str) -> String {
+        let lower = reason.to_ascii_lowercase();
+        let place = |shown: &String| Some((lower.find(shown).filter(|start| *start > 0)?, shown.len()));
+        match self.shown.iter().find_map(place) {
+            Some((start, length)) => {
+                reason[..start].trim_end_matches([':', ' ']).to_owned() + &reason[start + length..]
+            }
+            None => reason.to_owned(),
+        }
     }
 }
 

@@ -32,7 +32,7 @@ impl Frame {
                     Part::Text(self.commit_names.get(id).map_or(text, String::as_str).to_owned())
                 }
                 SpanKind::Time => Part::Time(text.to_owned()),
-                SpanKind::Words | SpanKind::Quotation => Part::Text(text.to_owned()),
+                _ => Part::Text(text.to_owned()),
             });
         }
         parts

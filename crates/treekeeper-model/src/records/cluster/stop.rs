@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
-use crate::{ClusterVersion, Fragment, Phrase, Revision, abridged, phrase};
+use crate::{ClusterVersion, Fragment, Phrase, Revision, SpanKind, abridged, phrase};
 
 /// The author of the stops and rollbacks that follow a failed deployment.
 pub const HEALTH_CHECK: &str = "the health check";
@@ -51,11 +51,11 @@ impl StopNote {
 
     /// Returns the reason, which quotes an error unless a person has written it.
     pub fn reason_phrase(&self) -> Option<Phrase> {
-        let reason = self.reason.clone()?;
+        let reason = self.reason.as_deref()?;
         Some(if self.is_automatic() {
-            Phrase::quotation(&reason)
+            Phrase::quotation(reason)
         } else {
-            reason.into()
+            Phrase::default().with(reason, SpanKind::Reason)
         })
     }
 

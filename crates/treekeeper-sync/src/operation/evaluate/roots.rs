@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::cluster::{ClusterState, RootNames};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
+use treekeeper_model::{RUN_TIME_ROOTS, RootScope, ZnodePath, phrase, printable, run_time_root};
 
 use super::Deployment;
 use crate::operation::read::unusable::reserved_for_hosts;
@@ -81,11 +81,11 @@ impl Deployment<'_> {
         if !self.files.names.is_empty() || is_deployed || !self.possible_orphans().is_empty() {
             return None;
         }
-        let mut message = format!("commit {revision:.12} has no tree files");
+        let mut message = phrase!("commit {} has no tree files", revision);
         if let Some(almost) = self.files.unread.first() {
-            message += &format!(": {} is not read", printable(almost));
+            message = phrase!("{}: {} is not read", message, printable(almost));
         }
-        let failure = Failure::new(message).with_code(Code::NO_TREE_FILES);
+        let failure = Failure::of_phrase(message).with_code(Code::NO_TREE_FILES);
         Some(failure.with_remedy(Fix::CorrectTreeDirectory))
     }
 

@@ -2,9 +2,9 @@
 
 use std::mem::take;
 
-use treekeeper_model::Intent;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
+use treekeeper_model::{Intent, phrase};
 
 use super::Progress;
 use crate::gate::TargetBranch;
@@ -113,7 +113,7 @@ impl Progress<'_> {
             Goal::Sync => Retry::BySync,
             Goal::Edit(_) => Retry::ForTheRest,
         };
-        failure.message.push_str(&format!("; {landed}"));
+        failure.message = phrase!("{}; {}", failure.message, landed);
         failure.with_remedy(repair)
     }
 

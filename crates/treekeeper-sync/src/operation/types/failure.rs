@@ -28,7 +28,7 @@ pub struct Failure {
     /// The code for `explain`, if there is one.
     pub code: Option<Code>,
     /// The attempted action, its object, and the reason why it failed.
-    pub message: String,
+    pub message: Phrase,
     /// The next steps, in order.
     pub remedies: Vec<Remedy>,
     /// The underlying error; the message already includes it.
@@ -69,10 +69,15 @@ impl Error for Failure {
 impl Failure {
     /// Returns an ordinary failure without a next step.
     pub fn new(message: impl Into<String>) -> Failure {
+        Failure::of_phrase(message.into().into())
+    }
+
+    /// Returns an ordinary failure whose message has commits.
+    pub fn of_phrase(message: Phrase) -> Failure {
         Failure {
             kind: FailureKind::Error,
             code: None,
-            message: message.into(),
+            message,
             remedies: Vec::new(),
             cause: Cause::default(),
         }
@@ -88,7 +93,7 @@ impl Failure {
     /// Returns the failure of an operation that was interrupted before it wrote anything.
     pub fn interrupted_before_writing() -> Failure {
         Failure {
-            message: "interrupted; nothing was written".to_owned(),
+            message: "interrupted; nothing was written".into(),
             ..Failure::interrupted()
         }
     }

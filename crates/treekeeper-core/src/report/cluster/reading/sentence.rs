@@ -46,7 +46,7 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
         return stop_sentence(cluster);
     }
     if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
-        let to = state.applying_commit();
+        let to = Phrase::commit(state.applying_commit());
         return phrase!(
             "Incomplete: {} of {} batches of {} were applied.",
             state.step,

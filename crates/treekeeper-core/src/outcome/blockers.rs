@@ -2,12 +2,17 @@
 
 use treekeeper_model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use treekeeper_model::code::Code;
-use treekeeper_model::{Phrase, ZnodePath, phrase, printable};
+use treekeeper_model::{AllowKind, Allowed, Phrase, ZnodePath, phrase, printable};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
+use treekeeper_sync::operation::Receipt;
 
 /// The introduction of the `[[allow]]` entries that a commit lacks.
-pub const TO_ALLOW: &str =
+const TO_ALLOW: &str =
     "If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):";
+
+/// The same for a finding about an index that was not read.
+const TO_ALLOW_UNREAD_INDEX: &str = "If no document has this field, or you will reindex, add this entry to \
+                                     treekeeper.toml (for clusters with `allow_from_git`):";
 
 /// The message about one blocker; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +21,26 @@ pub struct Reason {
     pub text: Phrase,
     /// Further lines with details.
     pub details: Vec<String>,
+}
+
+/// Returns the `[[allow]]` entries that a commit lacks, in groups with their introductions. `is_of_base` says that
+/// the plan was made against a merge base, and so without the indexes.
+pub fn to_allow<'a>(
+    entries: impl IntoIterator<Item = &'a Allowed>,
+    is_of_base: bool,
+) -> Vec<(&'static str, Vec<&'a Allowed>)> {
+    let is_of_index = |entry: &&Allowed| is_of_base && entry.kind() == AllowKind::Reindex;
+    let (of_index, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_of_index);
+    let mut groups = vec![(TO_ALLOW_UNREAD_INDEX, of_index), (TO_ALLOW, others)];
+    groups.retain(|(_, entries)| !entries.is_empty());
+    groups
+}
+
+/// Returns the blockers that need a hint besides those of [`to_allow`].
+pub fn without_hint_to_allow(receipt: &Receipt, blockers: &[Blocker], is_of_base: bool) -> Vec<Blocker> {
+    let has_entry = is_of_base && receipt.allow_from_git.contains(&AllowKind::Reindex);
+    let needs_hint = |blocker: &&Blocker| !(has_entry && matches!(blocker, Blocker::BreaksIndex(_)));
+    blockers.iter().filter(needs_hint).cloned().collect()
 }
 
 /// Returns the message of each blocker, in order.

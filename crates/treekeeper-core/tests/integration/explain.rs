@@ -316,6 +316,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
         }),
         Blocker::TooLargeForSolr(String::new()),
         Blocker::BreaksIndex(treekeeper_sync::solr::SchemaFinding {
+            harm: Default::default(),
             unused_allowances: Vec::new(),
             configset: "/configs/shop".to_owned(),
             kind: treekeeper_sync::solr::FindingKind::Index,

@@ -47,6 +47,8 @@ pub enum SpanKind {
     Time,
     /// The error of another program, which a screen shows once and may abridge.
     Quotation,
+    /// A name from a repository.
+    Name,
     /// A person's reason, which is never abridged, but may repeat a quotation.
     Reason,
 }

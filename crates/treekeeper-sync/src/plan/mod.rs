@@ -41,7 +41,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::secrets::Neighbors;
 use treekeeper_model::{
-    DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
+    DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid, counted,
 };
 
 pub use added::added;
@@ -296,6 +296,25 @@ pub struct Counts {
 }
 
 impl Counts {
+    /// Returns the counts that are not zero, each with the words for its kind: "1 znode created, 2 changed".
+    pub fn in_words(self, [create, set, delete]: [&str; 3]) -> String {
+        let mut parts = Vec::new();
+        for (count, words) in [(self.create, create), (self.set, set), (self.delete, delete)] {
+            match count {
+                0 => {}
+                _ if parts.is_empty() => parts.push(format!("{} {words}", counted(count, "znode"))),
+                _ => parts.push(format!("{count} {words}")),
+            }
+        }
+        if self.acl > 0 {
+            parts.push(format!("{} {set}", counted(self.acl, "ACL")));
+        }
+        if parts.is_empty() {
+            return format!("no znode {set}");
+        }
+        parts.join(", ")
+    }
+
     /// Counts changes that are in the order of a plan.
     pub fn of(changes: &[Change]) -> Counts {
         let create = changes.partition_point(|change| matches!(change, Change::Create { .. }));

@@ -249,17 +249,18 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
             &receipt.later_blockers,
         ));
     }
-    lines.extend(to_allow(receipt.acceptable_allowances()));
+    lines.extend(to_allow(receipt.acceptable_allowances(), false));
     lines.extend(steps(receipt, command).iter().map(Line::of_step));
     lines
 }
 
 /// Returns the lines that ask for these `[[allow]]` entries; none if there is no entry.
-pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>) -> Vec<Line> {
-    let templates = entries.into_iter().flat_map(Allowed::template);
-    let mut lines: Vec<Line> = templates.map(|line| Line::Text(format!("  {line}"))).collect();
-    if !lines.is_empty() {
-        lines.insert(0, Line::Text(crate::outcome::blockers::TO_ALLOW.to_owned()));
+pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>, is_of_base: bool) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (introduction, entries) in crate::outcome::blockers::to_allow(entries, is_of_base) {
+        lines.push(Line::Text(introduction.to_owned()));
+        let templates = entries.into_iter().flat_map(Allowed::template);
+        lines.extend(templates.map(|line| Line::Text(format!("  {line}"))));
     }
     lines
 }

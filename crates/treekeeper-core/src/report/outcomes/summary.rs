@@ -125,7 +125,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         None
     };
     lines.extend(orphans(&plan.orphans, rolled_back_to));
-    lines.extend(super::ending::to_allow(receipt.acceptable_allowances()));
+    lines.extend(super::ending::to_allow(receipt.acceptable_allowances(), false));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
 }

@@ -6,10 +6,12 @@ use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
+use crate::outcome::blockers::without_hint_to_allow;
 use crate::outcome::exit::Exit;
 use crate::report::base::BaseReport;
 use crate::report::follow_up::manual_reloads;
 use crate::report::{Line, check, ending, summary};
+use crate::status::next;
 
 impl MaskedPlan {
     /// Returns whether there is a plan to print as text.
@@ -134,12 +136,16 @@ impl MaskedPlan {
             .iter()
             .all(|entry| entry.kind() == AllowKind::Prune);
         if !is_markdown && (!is_only_pruning || !receipt.acceptable_allowances().is_empty()) {
-            lines.extend(ending::to_allow(&receipt.missing_allowances));
+            lines.extend(ending::to_allow(&receipt.missing_allowances, self.base.is_some()));
         }
         let is_optional =
             self.kind == PlanKind::Pending && receipt.blockers.is_empty() && !receipt.needs_repair;
         if matches!(receipt.outcome, Outcome::Planned) && !(quiet && is_optional) {
-            lines.extend(self.steps().iter().map(Line::of_step));
+            let steps = match self.base {
+                Some(_) => next::in_review(&without_hint_to_allow(receipt, self.blockers(), true)),
+                None => self.steps(),
+            };
+            lines.extend(steps.iter().map(Line::of_step));
         }
         lines.retain(|line| !(is_markdown && matches!(line, Line::Hint(_))));
         lines

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-use treekeeper_model::{SecretPaths, ZnodePath, listed, printable};
+use treekeeper_model::{Phrase, SecretPaths, SpanKind, ZnodePath, listed, printable};
 
 use super::comparison::Comparison;
 use super::finding::{
@@ -176,7 +176,7 @@ impl SchemaCheck {
             }
         }
 
-        let unnamed = [format!("a collection of {}", self.configset.name())];
+        let unnamed = [Phrase::from("a collection of ").with(self.configset.name(), SpanKind::Name)];
         let mut findings = Vec::new();
         for (
             (
@@ -193,10 +193,11 @@ impl SchemaCheck {
         {
             let users = Vec::from_iter(holders.users.clone());
             let evidence = (indexes.is_some() && effect.depends_on_index()).then_some(&holders);
+            let named = Vec::from_iter(users.iter().cloned().map(Phrase::from));
             let harm = effect.sentence(
                 fields.len(),
                 evidence,
-                if users.is_empty() { &unnamed } else { &users },
+                if users.is_empty() { &unnamed } else { &named },
             );
             let message = format!("{}: {cause}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
             let is_unloadable = self
@@ -213,6 +214,7 @@ impl SchemaCheck {
                 blocks: breaks_index || (self.assumes_index && is_unloadable),
                 collections: evidence.map_or(users, Holders::all),
                 message: printable(&message).into_owned(),
+                harm,
                 unused_allowances: Vec::new(),
                 fields,
                 change: cause,
@@ -243,6 +245,7 @@ impl SchemaCheck {
             blocks: false,
             is_unconfirmed: false,
             message: printable(&message).into_owned(),
+            harm: Phrase::default(),
             unused_allowances: Vec::new(),
         })
     }

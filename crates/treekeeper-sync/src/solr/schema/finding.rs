@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::listed;
+use treekeeper_model::{Phrase, listed, phrase};
 
 use crate::solr::xml::Element;
 
@@ -32,6 +32,9 @@ pub struct SchemaFinding {
     pub is_unconfirmed: bool,
     /// The whole finding in words.
     pub message: String,
+    /// The end of the message, which says what would happen. Its only name is that of the configset.
+    #[serde(skip)]
+    pub harm: Phrase,
     /// Why matching `[[allow]]` entries do not count.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unused_allowances: Vec<String>,
@@ -105,6 +108,11 @@ pub(super) struct Holders {
 }
 
 impl SchemaFinding {
+    /// Returns the name of the configset.
+    pub fn configset_name(&self) -> &str {
+        self.configset.rsplit('/').next().unwrap_or_default()
+    }
+
     /// Returns whether the finding blocks, and a reindex would resolve it.
     pub fn breaks_index(&self) -> bool {
         self.blocks && self.kind == FindingKind::Index
@@ -190,46 +198,64 @@ impl Effect {
 
     /// Says what will happen to this many subjects. `holders` is `None` if Solr was not asked, and `users` names the
     /// collections of the configset.
-    pub fn sentence(self, subjects: usize, holders: Option<&Holders>, users: &[String]) -> String {
+    pub fn sentence(self, subjects: usize, holders: Option<&Holders>, users: &[Phrase]) -> Phrase {
         let them = if subjects == 1 { "it" } else { "them" };
         let collections = holders.map(Holders::all).filter(|all| !all.is_empty());
-        let names = listed(collections.as_deref().unwrap_or(users), FINDING_NAMES_MAX);
+        let names = match (collections, users) {
+            (Some(collections), _) => listed(&collections, FINDING_NAMES_MAX).into(),
+            (None, [only]) => only.clone(),
+            (None, users) => listed(users, FINDING_NAMES_MAX).into(),
+        };
         // The first four effects depend on the data in the index, so their sentence is completed below.
         let harm = match self {
             Effect::Duplicates => {
-                "Solr could duplicate old documents on update and fail to delete them".to_owned()
+                "Solr could duplicate old documents on update and fail to delete them".into()
             }
-            Effect::RefusesAndFails => format!("Solr would refuse new documents and fail queries on {them}"),
-            Effect::Refuses => format!("Solr would refuse new documents with {them}"),
-            Effect::Misreads => "Solr would misread the old values and return wrong results".to_owned(),
+            Effect::RefusesAndFails => {
+                phrase!("Solr would refuse new documents and fail queries on {}", them)
+            }
+            Effect::Refuses => phrase!("Solr would refuse new documents with {}", them),
+            Effect::Misreads => "Solr would misread the old values and return wrong results".into(),
             Effect::NeedsReindex | Effect::LacksCopies => {
-                return format!("Searches in {names} can miss old documents until you reindex them");
+                return phrase!(
+                    "Searches in {} can miss old documents until you reindex them",
+                    names
+                );
             }
-            Effect::StopsCopying => return format!("Searches in {names} can miss new documents"),
-            Effect::BreaksRequests => return format!("Clients of {names} that use {them} would break"),
-            Effect::RequiresValue => return format!("{names} would refuse documents without {them}"),
+            Effect::StopsCopying => return phrase!("Searches in {} can miss new documents", names),
+            Effect::BreaksRequests => return phrase!("Clients of {} that use {} would break", names, them),
+            Effect::RequiresValue => return phrase!("{} would refuse documents without {}", names, them),
             Effect::RefusesSeveralValues => {
-                return format!("{names} would refuse documents with multiple values");
+                return phrase!("{} would refuse documents with multiple values", names);
             }
             Effect::RefusesOwnValues => {
-                return format!("{names} would refuse documents that also set {them}");
+                return phrase!("{} would refuse documents that also set {}", names, them);
             }
             Effect::RefusesText => {
-                return format!("{names} would refuse documents whose text cannot be parsed");
+                return phrase!("{} would refuse documents whose text cannot be parsed", names);
             }
             Effect::ErasesValues => {
-                return format!(
-                    "Searches in {names} would not return {them}, and atomic updates would erase {them}"
+                return phrase!(
+                    "Searches in {} would not return {}, and atomic updates would erase {}",
+                    names,
+                    them,
+                    them
                 );
             }
             Effect::DropsDocuments => {
-                return format!("{names} would accept updates through {them} and store nothing");
+                return phrase!(
+                    "{} would accept updates through {} and store nothing",
+                    names,
+                    them
+                );
             }
-            Effect::RefusesUpdates => return format!("{names} would refuse documents"),
-            Effect::FailsToLoad => return format!("Solr would fail to load {names}"),
-            Effect::BreaksSorting => return format!("Sorting and faceting on {them} would fail in {names}"),
-            Effect::Contradicts => return format!("Requests to {names} that rely on {them} would fail"),
-            Effect::Unknown => return format!("treekeeper cannot determine the effect on {names}"),
+            Effect::RefusesUpdates => return phrase!("{} would refuse documents", names),
+            Effect::FailsToLoad => return phrase!("Solr would fail to load {}", names),
+            Effect::BreaksSorting => {
+                return phrase!("Sorting and faceting on {} would fail in {}", them, names);
+            }
+            Effect::Contradicts => return phrase!("Requests to {} that rely on {} would fail", names, them),
+            Effect::Unknown => return phrase!("treekeeper cannot determine the effect on {}", names),
         };
 
         let data = match (self, subjects) {
@@ -239,29 +265,37 @@ impl Effect {
         };
         let hold = |count| if count == 1 { "holds" } else { "hold" };
         let Some(Holders { known, possible, .. }) = holders else {
-            return format!("If {names} {} {data}, {harm}", hold(users.len()));
+            return phrase!("If {} {} {}, {}", names, hold(users.len()), data, harm);
         };
         let mut sentences = Vec::new();
         if !known.is_empty() {
-            sentences.push(format!(
-                "{} {} {data}, so {harm}",
+            sentences.push(phrase!(
+                "{} {} {}, so {}",
                 listed(&Vec::from_iter(known), FINDING_NAMES_MAX),
-                hold(known.len())
+                hold(known.len()),
+                data,
+                harm
             ));
         }
         if let Some(why) = possible.values().next() {
             let names = listed(&Vec::from_iter(possible.keys()), FINDING_NAMES_MAX);
-            sentences.push(format!(
-                "If {names} {} {data}, {harm}. The index cannot be checked: {why}",
-                hold(possible.len())
+            sentences.push(phrase!(
+                "If {} {} {}, {}. The index cannot be checked: {}",
+                names,
+                hold(possible.len()),
+                data,
+                harm,
+                why
             ));
         }
         if sentences.is_empty() {
-            return format!(
-                "No committed data in {names} conflicts with this change; in an index with older data, {harm}"
+            return phrase!(
+                "No committed data in {} conflicts with this change; in an index with older data, {}",
+                names,
+                harm
             );
         }
-        sentences.join(". ")
+        Phrase::joined(&sentences, ". ")
     }
 }
 

@@ -85,8 +85,9 @@ impl Request {
         documents_in(&self.runner.file("job.yaml", text)).remove(0)
     }
 
-    /// Returns whether the GitHub job passes, and its summary.
-    fn on_github(&self) -> (bool, String) {
+    /// Returns whether the GitHub job passes, its summary, and whether it may post a new comment.
+    fn on_github(&self) -> (bool, String, bool) {
+        let output = self.runner.file("output", "");
         let checkout = self.checkout(true);
         let summary = self.runner.file("summary", "");
         let mut has_passed = true;
@@ -95,20 +96,29 @@ impl Request {
             .unwrap()
         {
             let Some(script) = step["run"].as_str() else {
+                if !step["with"]["path"].is_null() {
+                    assert_eq!(
+                        step["with"]["only_update"],
+                        "${{ steps.verdict.outputs.quiet == 'true' }}"
+                    );
+                }
                 continue;
             };
             // The installation has its own test. A step with a condition also runs after a failure.
             if script.contains("install-treekeeper") || (!has_passed && step["if"].is_null()) {
                 continue;
             }
+            assert_eq!(script.contains("GITHUB_OUTPUT"), step["id"] == "verdict");
             let mut shell = self.runner.shell(script);
+            shell.env("GITHUB_OUTPUT", &output);
             shell
                 .current_dir(&checkout)
                 .env("GITHUB_BASE_REF", "main")
                 .env("GITHUB_STEP_SUMMARY", &summary);
             has_passed &= shell.output().unwrap().status.success();
         }
-        (has_passed, fs::read_to_string(summary).unwrap())
+        let comments = fs::read_to_string(output).unwrap() != "quiet=true\n";
+        (has_passed, fs::read_to_string(summary).unwrap(), comments)
     }
 
     /// Returns whether the GitLab job passes in a detached pipeline, and in a merged results pipeline.
@@ -153,19 +163,30 @@ fn jobs_fail_for_a_fault_of_their_own_request_only() {
     for directory in [".", "search"] {
         for (file, text, fault) in [
             ("README", "Hello".to_owned(), None),
-            ("solr/shop/schema.xml", schema("string"), Some("pint -> string")),
+            (
+                "solr/shop/schema.xml",
+                schema("string"),
+                Some("`pint` → `string`"),
+            ),
             ("solr/shop/schema.xml", schema("strng"), Some("undefined type")),
             ("shop.zk", "/shop\n  workers =\n".to_owned(), Some("shop.zk")),
         ] {
             let request = Request::new(directory, file, &text);
             assert_eq!(request.on_gitlab(), [fault.is_none(); 2], "{directory}: {text}");
 
-            let (has_passed, summary) = request.on_github();
+            let (has_passed, summary, comments) = request.on_github();
+            assert_eq!(comments, fault.is_some(), "{directory}: {summary}");
             assert_eq!(has_passed, fault.is_none(), "{directory}: {text}");
             assert!(
-                summary.contains(fault.unwrap_or("Nothing to change")),
+                summary.contains(fault.unwrap_or("nothing changes")),
                 "{directory}: {summary}"
             );
         }
     }
+}
+
+#[test]
+fn github_job_comments_on_a_change_that_passes() {
+    let (has_passed, summary, comments) = Request::new(".", "solr/shop/synonyms.txt", "a, b\n").on_github();
+    assert!(has_passed && comments, "{summary}");
 }

@@ -179,11 +179,9 @@ fn diff_reports_errors_in_every_format() {
     assert_eq!(reported["outcome"], json!("failed"));
     let comment = failed(&["diff", "--format", "markdown"]);
     assert_snapshot!(comment.stdout, @"
-    **There is no plan.**
+    **Failed: `1111111111111111111111111111111111111111` is not a branch, tag or commit of the repository (TK1205).**
 
-    `TK1205` `1111111111111111111111111111111111111111 is not a branch, tag or commit of the repository`
-
-    Hint: `` list the branches and tags: `git ls-remote URL` ``
+    Hint: list the branches and tags: `git ls-remote URL`
     ");
     assert_eq!(comment.stderr, text.stderr);
 }

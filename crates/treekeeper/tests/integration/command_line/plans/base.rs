@@ -264,13 +264,10 @@ fn check_refuses_a_schema_that_an_index_could_not_take() {
     Plan for commit <head short> "Edit":
     A sync would be blocked now:
       - [TK1031] price: pint -> string. If a collection of shop holds this field, Solr would refuse new documents and fail queries on it.
-    If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):
+    If no document has this field, or you will reindex, add this entry to treekeeper.toml (for clusters with `allow_from_git`):
       [[allow]]
       reindex = "shop"
       reason = "say why"
-    hint: commit the schema as a new configset, index into a new collection, and switch an alias to it
-    hint: or revert the schema change in git
-    hint: otherwise, the sync after the merge requires `--allow-reindex shop`, which changes the schema in place (then delete all documents, reload the collection, and reindex)
     "#);
 }
 
@@ -322,7 +319,7 @@ fn markdown_has_a_finding_before_its_entry() {
         let comment = retyped("").plan(options).stdout;
         let place = |text| comment.find(text).expect(&comment);
         assert!(
-            place("price: pint -> string") < place("reindex = \"shop\""),
+            place("`price`: `pint` → `string`") < place("reindex = \"shop\""),
             "{comment}"
         );
     }
@@ -401,10 +398,6 @@ fn markdown_is_never_empty() {
     ] {
         let output = request.plan_in(directory, &format!("{options} --format markdown"));
         let comment = output.expect(status).stdout;
-        assert_eq!(
-            comment.matches("**There is no plan.**").count(),
-            1,
-            "{options}: {comment}"
-        );
+        assert_eq!(comment.matches("**Failed: ").count(), 1, "{options}: {comment}");
     }
 }

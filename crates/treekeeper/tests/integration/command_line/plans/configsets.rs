@@ -186,3 +186,67 @@ fn file_that_a_rule_calls_invalid_keeps_its_exit_code() {
         .plan("--check")
         .expect(1);
 }
+
+#[test]
+fn comment_leads_with_the_verdict_and_has_equal_findings_once() {
+    let settings = mount("/configs", "solr");
+    let new = SCHEMA.replace("type='pint'", "type='string'");
+    let files = |schema| {
+        let mut files = vec![("treekeeper.toml", &*settings)];
+        files.extend(["solr/logs/schema.xml", "solr/shop/schema.xml"].map(|name| (name, schema)));
+        files
+    };
+    let request = PullRequest::new(&files(SCHEMA), &files(&new));
+
+    let comment = request.printed("--check --format markdown", 3);
+    let (visible, folded) = comment.split_once("<details>").unwrap();
+    insta::assert_snapshot!(visible, @r#"
+    **Blocked: a schema change would break the index of `logs`, `shop`.**
+
+    `price`: `pint` → `string`. If a collection of `logs`, `shop` holds this field, Solr would refuse new documents and fail queries on it. (TK1031)
+
+    If no document has this field, or you will reindex, add this entry to `treekeeper.toml` (for clusters with `allow_from_git`):
+
+    ```toml
+    [[allow]]
+    reindex = "logs"
+    reason = "say why"
+    [[allow]]
+    reindex = "shop"
+    reason = "say why"
+    ```
+    "#);
+    assert!(folded.contains("Plan: 0 to create, 2 to change"), "{folded}");
+
+    let text = request.printed("--check", 3);
+    assert_eq!(text.matches("If no document has this field").count(), 1, "{text}");
+    assert!(!text.contains("hint:"), "{text}");
+}
+
+#[test]
+fn comment_keeps_the_harm_of_long_findings_and_folds_many_warnings() {
+    let settings = mount("/configs", "solr");
+    let long = |kind: &str| {
+        let name = "contributor_organisation_name".repeat(20);
+        String::from_iter((0..30).map(|number| format!("<field name='{name}{number}' type='{kind}'/>")))
+    };
+    let old = SCHEMA.replace("<!--more-->", &long("pint"));
+    let new = SCHEMA.replace("<!--more-->", &long("string"));
+    let strays = ["a", "b", "c", "d", "e"].map(|name| format!("old/{name}/schema.xml"));
+    let files = |schema| {
+        let mut files = vec![("treekeeper.toml", &*settings), ("solr/shop/schema.xml", schema)];
+        files.extend(strays.iter().map(|name| (name.as_str(), schema)));
+        files
+    };
+    let request = PullRequest::new(&files(&old), &files(&new));
+
+    let comment = request.printed("--check --format markdown", 3);
+    assert!(
+        comment.contains("refuse new documents and fail queries on them. (TK1031)"),
+        "{comment}"
+    );
+    let (visible, _) = comment
+        .split_once("<summary>2 more warnings</summary>")
+        .expect(&comment);
+    assert_eq!(visible.matches("Warning: ").count(), 3, "{comment}");
+}

@@ -55,9 +55,7 @@ fn plan_diff_and_dry_run_show_the_same_plan_in_every_format() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
     assert_snapshot!(shown(&fixture, &["diff"], "markdown"), @"
-    **Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).**
-
-    Commit `<first short>`, against the live tree.
+    **The tree has drifted.**
 
     **Deletes 1 znode:**
 
@@ -65,6 +63,8 @@ fn plan_diff_and_dry_run_show_the_same_plan_in_every_format() {
 
     <details>
     <summary>The full plan</summary>
+
+    Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
 
     ```diff
      Drift since the last sync:
@@ -76,10 +76,19 @@ fn plan_diff_and_dry_run_show_the_same_plan_in_every_format() {
     ```
 
     </details>
+
+    Commit `<first short>`, against the live tree.
     ");
     for format in ["text", "markdown"] {
         let [plan, diff, dry_run] = COMMANDS.map(|command| shown(&fixture, command, format));
-        assert_eq!(plan.replace(" \"Edit\"` of branch `main`", "`"), diff, "{format}");
+        // The first line of a comment is its verdict.
+        let body = |text: &str| {
+            text.split_once('\n')
+                .unwrap()
+                .1
+                .replace(" \"Edit\"` of branch `main`", "`")
+        };
+        assert_eq!(body(&plan), body(&diff), "{format}");
         assert_eq!(plan, dry_run, "{format}");
     }
     let changes = |command: &[&str]| {
@@ -135,19 +144,13 @@ fn markdown_of_a_refused_dry_run_includes_the_plan() {
     let said = fixture.words(&output.stdout);
     let lines: Vec<&str> = said.lines().filter(|line| !line.contains("/a/n")).collect();
     assert_snapshot!(lines.join("\n"), @r#"
-    **Refused. Plan: 0 to create, 0 to change, 30 to delete.**
+    **Blocked: the plan deletes 97% of `/a` (30 of 31 znodes); the limit is 30% (TK1007).**
 
-    Commit `<none short> "Edit"` of branch `main`, against the live tree.
+    Hint: review the deletions in the plan
 
-    **Why:**
+    Hint: otherwise, the sync after the merge requires `--allow-delete 30`, which allows the deletions once
 
-    - `TK1007` `the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%`
-
-    Hint: `review the deletions in the plan`
-
-    Hint: ``otherwise, the sync after the merge requires `--allow-delete 30`, which allows the deletions once``
-
-    If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):
+    If this is intended, add these lines to `treekeeper.toml` (for clusters with `allow_from_git`):
 
     ```toml
     [[allow]]
@@ -162,10 +165,14 @@ fn markdown_of_a_refused_dry_run_includes_the_plan() {
     <details>
     <summary>The full plan</summary>
 
+    Plan: 0 to create, 0 to change, 30 to delete.
+
     ```diff
     ```
 
     </details>
+
+    Commit `<none short> "Edit"` of branch `main`, against the live tree.
     "#);
     assert!(
         said.contains("\n- `/a/n29`\n") && said.contains("\n- /a/n29\n"),
@@ -179,16 +186,10 @@ fn markdown_includes_the_server_check_result() {
     let check = ["sync", "--dry-run", "--repair", "--check"];
     let accepted = shown(&fixture, &check, "markdown");
     assert!(
-        accepted.contains("\nThe server would accept the plan: 1 transaction, "),
+        accepted.contains(". The server would accept the plan: 1 transaction, "),
         "{accepted}"
     );
-    assert_eq!(
-        accepted
-            .lines()
-            .filter(|line| line.starts_with("The server"))
-            .count(),
-        1
-    );
+    assert_eq!(accepted.matches("The server").count(), 1);
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn markdown_lists_summary_blockers_deletes_and_changes_in_order() {
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
     )]);
     assert_snapshot!(comment(&fixture, 0), @r#"
-    **Nothing to change: 3 znodes are in sync.**
+    **Passed: nothing changes.**
 
     Commit `<first short> "Edit"` of branch `main`, against the live tree.
     "#);
@@ -46,15 +46,9 @@ fn markdown_lists_summary_blockers_deletes_and_changes_in_order() {
     assert_eq!(hashes.len(), 2, "a changed secret is told by two hashes");
     assert_ne!(hashes[0], hashes[1], "and they differ");
     assert_snapshot!(said, @r#"
-    **Plan: 1 to create, 1 to change, 2 to delete (1 transaction, N bytes).**
+    **Blocked: host `web-1` has not converged (`old` → `<first>`) (TK1002).**
 
-    Commit `<next short> "Edit"` of branch `main`, against the live tree.
-
-    **A sync would be blocked now:**
-
-    - `TK1002` `host web-1 has not converged (old -> <first>)`
-
-    Hint: `` wait until the hosts have converged: `treekeeper hosts` ``
+    Hint: wait until the hosts have converged: `treekeeper hosts`
 
     **Deletes 2 znodes:**
 
@@ -63,6 +57,8 @@ fn markdown_lists_summary_blockers_deletes_and_changes_in_order() {
 
     <details>
     <summary>The full plan</summary>
+
+    Plan: 1 to create, 1 to change, 2 to delete (1 transaction, N bytes).
 
     ```diff
     ! /a
@@ -75,6 +71,8 @@ fn markdown_lists_summary_blockers_deletes_and_changes_in_order() {
     ```
 
     </details>
+
+    Commit `<next short> "Edit"` of branch `main`, against the live tree.
     "#);
 }
 
@@ -83,9 +81,7 @@ fn errors_are_rendered_as_markdown() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
     assert_snapshot!(comment(&fixture, 1), @r#"
-    **Found 1 error in the files.**
-
-    Commit `<wrong short> "Edit"` of branch `main`, against the live tree.
+    **Failed: the files have 1 error.**
 
     ```text
     error[TK0205]: backquotes are not supported
@@ -95,16 +91,16 @@ fn errors_are_rendered_as_markdown() {
       |       ^
 
     ```
+
+    Commit `<wrong short> "Edit"` of branch `main`, against the live tree.
     "#);
     let output = fixture
         .treekeeper
         .run(&["plan", "--format", "markdown", "--branch", "absent"]);
     assert_snapshot!(fixture.words(&output.expect(1).stdout), @"
-    **There is no plan.**
+    **Failed: branch absent is not in the repository; available: main (TK1205).**
 
-    `TK1205` `branch absent is not in the repository; available: main`
-
-    Hint: `` correct `--branch`; in a local clone, fetch the branch with `git fetch origin absent:absent` ``
+    Hint: correct `--branch`; in a local clone, fetch the branch with `git fetch origin absent:absent`
     ");
 }
 
@@ -150,5 +146,5 @@ fn markdown_escapes_znode_names_and_is_size_limited() {
         .filter(|line| line.starts_with("- ``/a/@ops-") && line.ends_with("``"));
     let spans = spans.count();
     assert_eq!(spans, 30, "{said}");
-    assert!(said.contains("- 2970 deletes omitted\n"), "{said}");
+    assert!(said.contains("\n2970 deletes omitted.\n"), "{said}");
 }

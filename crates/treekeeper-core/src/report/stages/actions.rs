@@ -35,13 +35,6 @@ struct Cluster<'a> {
     steps: Vec<Step>,
 }
 
-/// The step that a troubled stage needs first.
-pub enum FirstStep<'a> {
-    /// All clusters can safely roll back to this commit.
-    Rollback(&'a Revision),
-    InCluster(&'a str, &'a Step),
-}
-
 impl<'a> StageActions<'a> {
     /// Collects the steps of these clusters.
     pub fn of(
@@ -79,30 +72,17 @@ impl<'a> StageActions<'a> {
         Some(&cluster.status)
     }
 
-    /// Returns the first step of the most troubled cluster, unless an action on the whole stage covers it.
-    pub fn first_step(&self) -> Option<FirstStep<'_>> {
-        let worst = self
-            .clusters
-            .first()
-            .filter(|cluster| cluster.status.word().is_troubled())?;
-        let step = worst
-            .steps
-            .first()
-            .filter(|step| !step.run().is_some_and(lifts_hold))?;
+    /// Returns whether the first step of every cluster is the rollback to this commit, so that one action covers them.
+    pub fn shares_rollback(&self, commit: &Revision) -> bool {
         let is_shared = self.clusters.iter().all(|cluster| {
-            cluster
-                .steps
-                .first()
-                .is_some_and(|own| own.kind == StepKind::Act && own.commit == step.commit)
+            let first = cluster.steps.first();
+            first.is_some_and(|own| own.kind == StepKind::Act && own.commit.as_ref() == Some(commit))
         });
-        match (step.run(), &step.commit, &self.view) {
-            (Some(Action::Rollback(_)), Some(commit), Some(view))
-                if is_shared && self.facts.can_roll_back(view.index, commit) =>
-            {
-                Some(FirstStep::Rollback(commit))
-            }
-            _ => Some(FirstStep::InCluster(&worst.member.name, step)),
-        }
+        is_shared
+            && self
+                .view
+                .as_ref()
+                .is_some_and(|view| self.facts.can_roll_back(view.index, commit))
     }
 
     /// Returns the actions on all clusters.

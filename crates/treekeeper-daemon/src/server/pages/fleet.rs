@@ -69,7 +69,7 @@ pub(crate) async fn fleet(
     let frame = Frame::new(&context, &caller, "/fleet", "Fleet")
         .live()
         .naming(&known);
-    let card = |stage| Card::new(stage, &offers, &frame, &known);
+    let card = |stage| Card::new(stage, &offers, &known);
     let stages: Vec<Card> = report.stages.iter().map(card).collect();
 
     let attention = report.attention();

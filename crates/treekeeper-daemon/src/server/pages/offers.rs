@@ -1,12 +1,12 @@
 //! The buttons of the fleet's pages: those of [`StageActions`] that the caller may request.
 
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
-use treekeeper_core::report::actions::{FirstStep, StageActions};
+use treekeeper_core::report::actions::StageActions;
 use treekeeper_core::report::progress::{CommitProgress, StageProgress};
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::Revision;
 use treekeeper_sync::access::Role;
-use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::operation::Timestamp;
 
 use super::fleet_actions::Form;
@@ -57,18 +57,9 @@ impl<'a> Offers<'a> {
 
     /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
     pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
-        let actions = &self.actions[stage.unwrap_or_default()];
-        let first = actions
-            .first_step()
-            .and_then(|first| self.of_first_step(first, stage));
-        let permitted = actions
-            .on_stage()
-            .into_iter()
-            .filter(|kind| self.may(kind.role(), stage));
-        first
-            .into_iter()
-            .chain(permitted.map(|kind| self.offer(kind, stage, None)))
-            .collect()
+        let kinds = self.actions[stage.unwrap_or_default()].on_stage().into_iter();
+        let permitted = kinds.filter(|kind| self.may(kind.role(), stage));
+        permitted.map(|kind| self.offer(kind, stage, None)).collect()
     }
 
     /// Returns a cluster's status with the newest decision of its stage.
@@ -91,34 +82,40 @@ impl<'a> Offers<'a> {
             .collect()
     }
 
-    fn of_first_step(&self, first: FirstStep<'_>, stage: Option<usize>) -> Option<Offer> {
-        let (name, step) = match first {
-            FirstStep::Rollback(commit) => {
-                let rollback = self.offer(ActionKind::Rollback, stage, Some(commit));
-                return self.may(ActionKind::Rollback.role(), stage).then_some(Offer {
-                    style: "",
-                    ..rollback
-                });
-            }
-            FirstStep::InCluster(name, step) => (name, step),
-        };
-
-        // The table has the actions on commits.
+    /// Returns the button of a step that these clusters share. It acts on the first, unless it is one for the stage.
+    pub(super) fn of_step(&self, stage: Option<usize>, names: &[String], step: &Step) -> Option<Offer> {
         let button = Button::of_step(step)
-            .filter(|button| self.may(button.role, stage) && !button.address.starts_with("/fleet"))?;
+            .filter(|button| self.may(button.role, stage) && button.address != "/fleet")?;
+        if let (Some(Action::Rollback(_)), Some(commit)) = (step.run(), &step.commit)
+            && self.actions[stage.unwrap_or_default()].shares_rollback(commit)
+        {
+            let rollback = self.offer(ActionKind::Rollback, stage, Some(commit));
+            return Some(Offer {
+                style: "",
+                ..rollback
+            });
+        }
+
+        let name = names.first()?;
+        let label = format!("{} in {name}", button.title);
+        let is_of_stage = button.address.starts_with("/fleet/");
         // Only a configuration with `[clusters]` has shared git sources.
-        let prefix = if self.context.fleet.sources.is_empty() {
-            String::new()
-        } else {
+        let has_own_page = !is_of_stage && !self.context.fleet.sources.is_empty();
+        let prefix = if has_own_page {
             format!("/clusters/{name}")
+        } else {
+            String::new()
         };
-        let title = format!("{} in {name}", button.title);
         Some(Offer {
             is_approval: false,
-            label: title.clone(),
-            title,
+            title: if names.len() > 1 && !is_of_stage {
+                label.clone()
+            } else {
+                button.title.to_owned()
+            },
+            label,
             address: prefix + &button.address,
-            style: "",
+            style: if button.is_plain { "plain" } else { "" },
         })
     }
 

@@ -46,7 +46,7 @@ fn text_of(page: &str, start: &str, end: &str) -> String {
 }
 
 #[test]
-fn card_names_its_commit_once_and_the_cause_before_the_step() {
+fn card_has_one_row_for_clusters_with_the_same_state_cause_and_step() {
     let fixture = Fixture::builder()
         .clusters(&["prod-1", "prod-2", "prod-3"])
         .build();
@@ -62,17 +62,18 @@ fn card_names_its_commit_once_and_the_cause_before_the_step() {
     let card = || text_of(&get(&address, "/fleet").1, "<section class=\"stage", "</section>");
     wait("the first polls", || {
         let card = card();
-        card.contains("Next in prod-1, prod-3") && !card.contains("preview")
+        card.contains("prod-1, prod-3") && card.contains("push a fix") && !card.contains("preview")
     });
     insta::assert_snapshot!(card(), @r#"
     prod
     No &#60;b>workers&#60;/b> TIME
-    prod-2: the health check exited with 1 (no workers).
-    Next in prod-2: roll back to "Eight workers", which pins the cluster until you unpin it.
-    Next in prod-1, prod-3: push a fix or a revert, then see how to deploy the new commit.
     prod-2 failed
-    prod-1 has "Eight workers" waiting
-    prod-3 has "Eight workers" waiting
+    The health check exited with 1 (no workers)
+    Next: roll back to "Eight workers", which pins the cluster until you unpin it
+    prod-1, prod-3 waiting
+    has "Eight workers"
+    "No &#60;b>workers&#60;/b>" will not be deployed: the commit failed in prod-2
+    Next: push a fix or a revert, then see how to deploy the new commit
     "#);
 }
 
@@ -91,8 +92,7 @@ fn card_without_stages_shows_a_shared_hold_once() {
     Clusters
     Eight workers TIME
     Up to date.
-    east ok
-    west ok
+    east, west ok
     ");
 
     for cluster in fixture.clusters.keys() {
@@ -105,9 +105,12 @@ fn card_without_stages_shows_a_shared_hold_once() {
             .run(&format!("stop --reason fire --cluster {cluster}"))
             .expect(0);
     }
-    let page = page_with(&address, "/fleet", ">Stopped by ");
+    let page = page_with(
+        &address,
+        "/fleet",
+        "west</b></a></span> <span class=\"tag bad\">stopped",
+    );
     assert_eq!(page.matches("</time>: fire").count(), 1, "{page}");
-    assert!(page.contains("syncs until <time "), "{page}");
 }
 
 #[test]

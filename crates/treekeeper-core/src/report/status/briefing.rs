@@ -144,22 +144,29 @@ impl ClusterStatus {
         })
     }
 
+    /// Returns whether a failed commit was rolled back, and the cluster is known to work again.
+    pub fn has_recovered(&self) -> bool {
+        let Some((reading, ledger)) = self.reading().and_then(|it| Some((it, it.ledger()?))) else {
+            return false;
+        };
+        let has_passed = ledger
+            .current_verdict()
+            .is_some_and(|verdict| verdict.state == VerdictState::Passed);
+        self.rolled_back()
+            .is_some_and(|failed| failed.still_unhealthy.is_none())
+            && has_passed
+            && ledger.rechecked().is_none()
+            && reading.after_sync.is_empty()
+            && !UNCONFIRMED.iter().any(|kind| self.has(*kind))
+    }
+
     /// Returns the headline after the rollback of a failure, unless a stop comes first.
     pub(super) fn rollback_headline(&self) -> Option<Phrase> {
         if self.has(Kind::Stopped) {
             return None;
         }
 
-        let failed = self.rolled_back()?;
-        let reading = self.reading()?;
-        let ledger = reading.ledger()?;
-        let is_confirmed = ledger.rechecked().is_none()
-            && ledger
-                .current_verdict()
-                .is_some_and(|verdict| verdict.state == VerdictState::Passed)
-            && reading.after_sync.is_empty()
-            && !UNCONFIRMED.iter().any(|kind| self.has(*kind));
-        let result = match (&failed.still_unhealthy, is_confirmed) {
+        let result = match (&self.rolled_back()?.still_unhealthy, self.has_recovered()) {
             (Some(_), _) => "but the cluster is still unhealthy",
             (None, true) => "and the service has recovered",
             (None, false) => "but the recovery is not confirmed yet",

@@ -39,9 +39,7 @@ use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::status::drift::{Drift, UnknownDrift};
-use treekeeper_core::status::{
-    ClusterCondition, ClusterStatus, Health, HealthReason, HealthState, Kind, SyncState, SyncStatus,
-};
+use treekeeper_core::status::{ClusterCondition, ClusterStatus, HealthReason, HealthState, Kind, SyncState};
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, short_version, unprintable, with_hidden};
 use treekeeper_sync::access::{Role, judge};
@@ -125,7 +123,7 @@ impl Frame {
                 .map(|holder| (holder.name.clone(), holder.role)),
             word: if is_of_one { state.into_str() } else { "" },
             tone: tone(report),
-            tags: tags(&report.sync(), &report.health()).into(),
+            tags: tags(report).into(),
             invocation: context.invocation(),
             commit_names: BTreeMap::new(),
             is_stopped,
@@ -206,7 +204,9 @@ impl Frame {
 pub(crate) type Tag = (&'static str, &'static str, &'static str);
 
 /// Returns the tags of both parts of a status.
-fn tags(sync: &SyncStatus, health: &Health) -> [Tag; 2] {
+fn tags(status: &ClusterStatus) -> [Tag; 2] {
+    let sync = status.sync();
+    let health = status.health();
     let of_sync = match sync.status {
         SyncState::Synced => GOOD,
         SyncState::OutOfSync => WAIT,
@@ -216,6 +216,11 @@ fn tags(sync: &SyncStatus, health: &Health) -> [Tag; 2] {
         HealthState::Healthy => GOOD,
         HealthState::Progressing => WAIT,
         HealthState::Suspended if health.reason == Some(HealthReason::Paused) => WAIT,
+        HealthState::Degraded
+            if health.reason == Some(HealthReason::RolledBack) && status.has_recovered() =>
+        {
+            WAIT
+        }
         HealthState::Suspended | HealthState::Degraded => BAD,
         HealthState::Unknown => PLAIN,
     };
@@ -261,6 +266,7 @@ fn tone(status: &ClusterStatus) -> &'static str {
     }
 
     match status.word() {
+        ClusterCondition::Failed if status.has_recovered() && status.failed_tree().is_none() => WAIT,
         ClusterCondition::Unreachable | ClusterCondition::Stopped | ClusterCondition::Failed => BAD,
         ClusterCondition::Ok if status.problems().is_empty() => GOOD,
         _ => WAIT,

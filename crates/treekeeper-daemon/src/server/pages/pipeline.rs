@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_core::promotion::Cause;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::progress::{CommitState, StageProgress};
 use treekeeper_model::{Phrase, Revision};
@@ -30,6 +31,8 @@ pub(super) struct Cell {
     pub(super) progress: StageProgress,
     /// The number of the stage's clusters that have the commit.
     pub(super) deployed: usize,
+    /// Whether the commit has not failed itself, and is only kept out because it has the change of one that did.
+    is_held: bool,
     pub(super) offers: Vec<Offer>,
 }
 
@@ -52,14 +55,18 @@ impl Pipeline {
                     of_cell.push(rollback);
                 }
 
-                let members = facts
-                    .stage(&progress.name)
-                    .into_iter()
-                    .flat_map(|stage| facts.members_of(stage));
+                let stage = facts.stage(&progress.name);
+                let members = stage.into_iter().flat_map(|stage| facts.members_of(stage));
+                let deployed = members
+                    .filter(|it| it.unavailable.is_none() && it.current() == Some(commit))
+                    .count();
+                let rejection = stage.and_then(|stage| views[stage].rejection(commit));
+                let is_inherited = rejection
+                    .is_some_and(|it| matches!(it.cause, Cause::SameTree { .. } | Cause::SameChange { .. }));
+                let has_failed = progress.clusters.iter().any(|it| it.state == CommitState::Failed);
                 Cell {
-                    deployed: members
-                        .filter(|it| it.unavailable.is_none() && it.current() == Some(commit))
-                        .count(),
+                    is_held: is_inherited && !has_failed && deployed == 0,
+                    deployed,
                     offers: of_cell,
                     progress,
                 }
@@ -97,7 +104,19 @@ impl Pipeline {
 
 impl Cell {
     pub(super) fn tone(&self) -> &'static str {
-        tone(&self.progress.state)
+        if self.is_held {
+            WAIT
+        } else {
+            tone(&self.progress.state)
+        }
+    }
+
+    pub(super) fn word(&self) -> &'static str {
+        if self.is_held {
+            "held"
+        } else {
+            self.progress.state.into_str()
+        }
     }
 
     /// Returns the cell's detail as a sentence; for a superseded commit, it would only be noise.

@@ -255,3 +255,30 @@ fn overview_quotes_the_error_of_a_host_once() {
     let page = page_with(&address, "/", "</time>: web failed");
     assert_eq!(page.matches("must be positive").count(), 1, "{page}");
 }
+
+#[test]
+fn recovered_cluster_and_held_commit_are_amber() {
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+    fixture.configure_clusters(&(fixture.health("0s", "rollback") + "[[stage]]\nname = 'prod'"));
+    commit(&fixture, "Eight workers", "/app\n  workers = 8\n");
+    fixture.run("sync --wait").expect(0);
+    commit(&fixture, "No workers", "/app\n  workers = 0\n");
+    fixture.run("sync --wait").expect(9);
+    commit(&fixture, "Add a till", "/app\n  workers = 0\n/till\n");
+
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let overview = page_with(&address, "/clusters/prod-1/", "the service has recovered");
+    assert!(!overview.contains("class=\"now bad\""), "{overview}");
+    assert!(
+        overview.contains("class=\"tag wait\" data-live=\"status\">failed<"),
+        "{overview}"
+    );
+    assert!(overview.find("<dt>cause").unwrap() < overview.find("<dt>failed").unwrap());
+
+    let pipeline = page_with(&address, "/fleet", "<span class=\"tag wait\">held</span>");
+    assert_eq!(
+        pipeline.matches("<span class=\"tag bad\">failed</span>").count(),
+        1,
+        "{pipeline}"
+    );
+}

@@ -34,14 +34,15 @@
     return `${Math.round(seconds / 86400)} days`;
   }
   function age(time) {
-    const seconds = (Date.now() - Date.parse(time)) / 1000;
+    const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
     if (Number.isNaN(seconds)) return null;
-    return seconds < -SKEW_SECONDS ? `${span(-seconds)} from now` : `${span(Math.max(seconds, 0))} ago`;
+    if (time.classList.contains("end")) return seconds < 0 ? `for another ${span(-seconds)}` : `until ${span(seconds)} ago`;
+    return seconds < -SKEW_SECONDS ? `in ${span(-seconds)}` : `${span(Math.max(seconds, 0))} ago`;
   }
   function date() {
     for (const time of all("time")) {
       time.title ||= time.textContent;
-      time.textContent = age(time.dateTime) ?? time.title;
+      time.textContent = age(time) ?? time.title;
     }
   }
   function dress(root) {

@@ -68,6 +68,9 @@ pub struct Entry {
     pub by: String,
     pub sync_id: String,
     pub kind: Kind,
+    /// Whether the rollback was the response to a failed commit, and not an operator's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub automatic: bool,
     /// The number of znodes created, in all transactions.
     pub created: usize,
     /// The number of znodes changed.
@@ -318,6 +321,7 @@ mod tests {
             from_converged_ms: None,
             path: None,
             from_path: None,
+            automatic: false,
             saved: Default::default(),
             not_saved: 0,
             not_saved_reason: None,

@@ -8,6 +8,7 @@ use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{counted, listed, phrase, printable};
+use treekeeper_sync::plan::Counts;
 
 use crate::report::hint::Invocation;
 use crate::status::drift::and_acls;
@@ -92,6 +93,9 @@ pub struct KnownDeployment {
     /// Why the failures are unknown, if ACLs hide them; only for a single entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failures_unknown: Option<String>,
+    /// Whether the rollback was the response to a failed commit.
+    #[serde(skip)]
+    pub is_automatic: bool,
     #[serde(skip)]
     sync_id: String,
 }
@@ -246,6 +250,7 @@ impl KnownDeployment {
             backup: Vec::new(),
             failures: Vec::new(),
             failures_unknown: None,
+            is_automatic: entry.automatic,
             sync_id: entry.sync_id.clone(),
         }
     }
@@ -329,6 +334,16 @@ impl KnownDeployment {
     /// Returns whether the entry deployed its commit.
     pub fn is_deployment(&self) -> bool {
         self.kind.is_deployment() && !self.interrupted
+    }
+
+    /// Returns the number of changes of each kind.
+    pub fn counts(&self) -> Counts {
+        Counts {
+            create: self.created,
+            set: self.changed,
+            delete: self.deleted,
+            acl: self.acls,
+        }
     }
 
     /// Returns the kind of entry, and whether it is incomplete.

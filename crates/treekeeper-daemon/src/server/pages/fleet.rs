@@ -123,8 +123,10 @@ impl FleetPage {
     /// Returns the words of the headline, which are wrapped whole although names have hyphens.
     fn words(&self, headline: &Phrase) -> Vec<String> {
         let parts = self.frame.phrase(headline).into_iter();
-        let text =
-            String::from_iter(parts.map(|(Part::Text(text) | Part::Code(text) | Part::Time(text))| text));
+        let text = String::from_iter(parts.map(|part| match part {
+            Part::Text(text) | Part::Code(text) | Part::Time(text) => text,
+            Part::End(time) => format!("until {time}"),
+        }));
         text.split(' ').map(str::to_owned).collect()
     }
 

@@ -13,6 +13,8 @@ pub(crate) enum Part {
     Code(String),
     /// RFC 3339.
     Time(String),
+    /// The end of a pause or a freeze, which is shown with its preposition: "for another 2 h". RFC 3339.
+    End(String),
 }
 
 impl Frame {
@@ -20,20 +22,15 @@ impl Frame {
     pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<Part> {
         let mut parts = Vec::new();
         for (text, kind) in phrase.pieces() {
-            // An age takes no preposition: "last seen 2 min ago".
-            if let (SpanKind::Time, Some(Part::Text(before))) = (kind, parts.last_mut())
-                && before.ends_with(" at ")
-            {
-                before.truncate(before.len() - "at ".len());
-            }
-            parts.push(match kind {
+            let part = match kind {
                 SpanKind::Command(command, _) => Part::Code(self.command(command)),
                 SpanKind::Commit(id) => {
                     Part::Text(self.commit_names.get(id).map_or(text, String::as_str).to_owned())
                 }
-                SpanKind::Time => Part::Time(text.to_owned()),
+                SpanKind::Time => time_after(parts.last_mut(), text.to_owned()),
                 _ => Part::Text(text.to_owned()),
-            });
+            };
+            parts.push(part);
         }
         parts
     }
@@ -46,6 +43,21 @@ impl Frame {
         }
         self
     }
+}
+
+/// Returns the part for a time, and removes the preposition before it that an age does not take: "last seen 2 min ago".
+fn time_after(previous: Option<&mut Part>, time: String) -> Part {
+    let Some(Part::Text(before)) = previous else {
+        return Part::Time(time);
+    };
+    if before.ends_with("until ") {
+        before.truncate(before.len() - "until ".len());
+        return Part::End(time);
+    }
+    if before.ends_with(" at ") {
+        before.truncate(before.len() - "at ".len());
+    }
+    Part::Time(time)
 }
 
 /// Returns the scope of a hold, and who has set it, when and why.
@@ -79,18 +91,20 @@ mod tests {
 
         let quoted = Phrase::quotation(&format!("{id:.12} is down at {time}"));
         let sentence = phrase!(
-            "{} was last seen at {}: {}",
+            "{} is paused until {}, last seen at {}: {}",
             Phrase::commit(id),
+            Phrase::time(time),
             Phrase::time(time),
             quoted
         );
         let shown = frame.phrase(&sentence).into_iter().map(|part| match part {
             Part::Text(text) | Part::Code(text) => text,
             Part::Time(_) => "AGE".to_owned(),
+            Part::End(_) => "END".to_owned(),
         });
         assert_eq!(
             String::from_iter(shown),
-            "\"Tune\" was last seen AGE: 0123456789ab is down at 2026-01-05T09:00:00Z"
+            "\"Tune\" is paused END, last seen AGE: 0123456789ab is down at 2026-01-05T09:00:00Z"
         );
     }
 }

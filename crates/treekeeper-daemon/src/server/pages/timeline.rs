@@ -39,16 +39,15 @@ pub(super) struct Row {
     pub(super) is_deployment: bool,
     pub(super) saved: usize,
     pub(super) failures: Vec<String>,
-    pub(super) created: usize,
-    pub(super) acls: usize,
-    pub(super) changed: usize,
-    pub(super) deleted: usize,
+    /// The numbers of changes, in words.
+    pub(super) changes: String,
     pub(super) took: String,
     pub(super) converge_ms: Option<i64>,
     /// The link to the form that rolls back to this deployment; empty if its commit has failed.
     pub(super) back: String,
     pub(super) is_deployed: bool,
     pub(super) is_rollback: bool,
+    pub(super) is_automatic: bool,
     /// The recorded verdict and its color.
     pub(super) verdict: Option<(&'static str, &'static str)>,
 }
@@ -151,10 +150,7 @@ impl Row {
                 .map(|loss| format!("the operation {loss}"))
                 .chain(known.failures.clone())
                 .collect(),
-            created: known.created,
-            acls: known.acls,
-            changed: known.changed,
-            deleted: known.deleted,
+            changes: known.counts().in_words(["created", "changed", "deleted"]),
             took: known.took(),
             // A commit that has failed or was rejected in this cluster gets no rollback link.
             back: if can_return_to(status, &known.commit) {
@@ -164,6 +160,7 @@ impl Row {
             },
             is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
             is_rollback: known.kind == Kind::Rollback,
+            is_automatic: known.is_automatic,
             verdict: None,
             converge_ms: known.converge_ms,
             commit,

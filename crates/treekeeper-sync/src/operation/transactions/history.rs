@@ -168,6 +168,7 @@ impl Assembler<'_> {
             by: self.operation.context.actor.clone(),
             sync_id: self.operation.context.sync_id.clone(),
             kind: self.kind(),
+            automatic: self.operation.options.admission.undoes.is_some(),
             created: counts.create + before.create,
             changed: counts.set + before.set,
             deleted: counts.delete + before.delete,

@@ -170,14 +170,14 @@ fn timeline_shows_deployments_and_rollbacks_with_their_recorded_verdicts() {
     let (_daemon, address) = fixture.serve(&PASSIVE);
     insta::assert_snapshot!(timeline(&page_with(&address, "/", ">live<")), @"
     Last deployments
-    Rollback to Eight &#60;workers> live
-    ID Ada, +1 ~1 -0, #4 rollback
+    Automatic rollback to Eight &#60;workers> live
+    ID Ada, 1 znode created, 1 changed, #4 rollback
     No workers failed
-    ID Ada, +0 ~1 -1, #3 sync
+    ID Ada, 1 znode changed, 1 deleted, #3 sync
     Eight &#60;workers> passed
-    ID Ada, +1 ~1 -0, #2 sync
+    ID Ada, 1 znode created, 1 changed, #2 sync
     Unwatched superseded
-    ID Ada, +1 ~0 -0, #1 sync
+    ID Ada, 1 znode created, #1 sync
     ");
 
     fixture.session().set("/treekeeper/promotion", b"damaged");
@@ -203,7 +203,7 @@ fn timeline_follows_syncs_and_reports_unreadable_entries() {
     insta::assert_snapshot!(timeline(&page_with(&address, "/", "Second</b></a> <span class=\"tag live")), @"
     Last deployments
     Second live
-    ID Ada, +0 ~1 -0, #2 sync
+    ID Ada, 1 znode changed, #2 sync
     Entry 1 cannot be read: expected value at line 1 column 1
     ");
 }
@@ -273,6 +273,7 @@ fn recovered_cluster_and_held_commit_are_amber() {
         overview.contains("class=\"tag wait\" data-live=\"status\">failed<"),
         "{overview}"
     );
+    assert!(overview.contains("Automatic rollback to <b>Eight"), "{overview}");
     assert!(overview.find("<dt>cause").unwrap() < overview.find("<dt>failed").unwrap());
 
     let pipeline = page_with(&address, "/fleet", "<span class=\"tag wait\">held</span>");

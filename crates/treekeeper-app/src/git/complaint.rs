@@ -91,8 +91,7 @@ const FULL: &[&str] = &["No space left on device", "Disk quota exceeded", "isk f
 pub(super) fn is_permanent(detail: &str) -> bool {
     is_disk_full(detail)
         || is_object_error(detail)
-        || is_refused_credential(detail)
-        || lacks_credential(detail)
+        || is_about_credential(detail)
         || is_about_certificate(detail)
         || LASTING.iter().any(|words| detail.contains(words))
 }
@@ -110,6 +109,11 @@ fn is_about_certificate(detail: &str) -> bool {
             .iter()
             .any(|it| word.eq_ignore_ascii_case(it))
     })
+}
+
+/// Returns whether the host has refused the credential, or git has none.
+pub(super) fn is_about_credential(detail: &str) -> bool {
+    lacks_credential(detail) || is_refused_credential(detail)
 }
 
 fn lacks_credential(detail: &str) -> bool {

@@ -9,7 +9,7 @@ use strum::Display;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, SpanKind, listed, phrase, shell_word};
 
-use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, fetch_hint, is_outage};
+use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, fetch_hint, is_about_credential, is_outage};
 use super::text::escape;
 
 /// The kind of an entry in a git tree or a directory.
@@ -479,6 +479,11 @@ impl GitError {
                     .map_or(UNKNOWN_FIX.to_owned(), |hint| hint.to_string()),
             ),
         }
+    }
+
+    /// Returns whether the git host has refused the credential, or git has none.
+    pub fn is_denied(&self) -> bool {
+        matches!(self, GitError::FetchFailed { detail, .. } if is_about_credential(detail))
     }
 
     /// Returns the hint for a remote that can't be fetched.

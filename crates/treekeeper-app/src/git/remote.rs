@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use treekeeper_core::status::GitFailure;
 use treekeeper_model::Revision;
 
-use super::complaint::{UNKNOWN_FIX, is_disk_full, is_object_error, is_permanent, was_cut_off};
+use super::complaint::{
+    UNKNOWN_FIX, is_about_credential, is_disk_full, is_object_error, is_permanent, was_cut_off,
+};
 use super::error::{GitError, Limit};
 use super::mirror::{LIST_BYTES_MAX, Mirror};
 use super::options::GitOptions;
@@ -240,6 +242,7 @@ impl Mirror {
             since: jiff::Timestamp::from_second(since.parse().ok()?).ok()?,
             reason: reason.to_owned(),
             fix: (!fix.is_empty()).then(|| fix.to_owned()),
+            is_denied: is_about_credential(reason),
         })
     }
 

@@ -179,7 +179,7 @@ impl Answer {
                 let rows = if view.full { Rows::All } else { Rows::Notable };
                 let text = answer.status.text(&answer.subjects, reader, rows, now);
                 if answer.is_published {
-                    text + &answer.status.time_rows()
+                    text + &answer.status.time_rows(rows, now)
                 } else {
                     text
                 }

@@ -11,6 +11,7 @@ use treekeeper_core::admission::{ServiceRules, SyncRequest};
 use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::status::GitFailure;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
 use treekeeper_model::rewind::Rewind;
@@ -19,7 +20,7 @@ use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::intervention::{Command, Ending};
-use treekeeper_sync::operation::{Depth, Event, Failure, Outcome, Receipt, Restore};
+use treekeeper_sync::operation::{Depth, Event, Failure, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::solr::CatchUp;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
@@ -203,8 +204,14 @@ impl Service for ClusterService {
         matches!(&receipt.outcome, Outcome::Failed(failure) if failure.source().is_some_and(|it| it.is::<GitError>()))
     }
 
-    fn fetch_fix(failure: &Failure) -> Option<String> {
-        failure.source()?.downcast_ref::<GitError>()?.fix()
+    fn git_failure(since: Timestamp, failure: &Failure) -> GitFailure {
+        let error = failure.source().and_then(|it| it.downcast_ref::<GitError>());
+        GitFailure {
+            since,
+            reason: failure.message.to_string(),
+            fix: error.and_then(GitError::fix),
+            is_denied: error.is_some_and(GitError::is_denied),
+        }
     }
 
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {

@@ -13,7 +13,7 @@ use treekeeper_model::{OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence};
 use treekeeper_sync::intervention;
-use treekeeper_sync::operation::{Event, Failure, Receipt, Restore};
+use treekeeper_sync::operation::{Event, Failure, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::DriftFingerprint;
 use treekeeper_sync::solr::{CatchUp, ReloadResults};
 
@@ -25,6 +25,7 @@ use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::problem::Problem;
 use crate::promotion::{Comparison, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
+use crate::status::GitFailure;
 use crate::status::drift::Compared;
 
 /// The cancellation token of a service's runtime.
@@ -124,8 +125,8 @@ pub trait Service: Clone {
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize>;
     /// Returns whether an operation failed in git.
     fn has_git_failed(receipt: &Receipt) -> bool;
-    /// Returns the advice for a failed fetch, unless it is known to pass by itself.
-    fn fetch_fix(failure: &Failure) -> Option<String>;
+    /// Describes a series of failed fetches by the last one.
+    fn git_failure(since: Timestamp, failure: &Failure) -> GitFailure;
     /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>>;
     /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.

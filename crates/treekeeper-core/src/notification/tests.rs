@@ -81,6 +81,7 @@ fn vetoed(how: &str) -> Outcome {
 fn git_away(since: &str) -> Option<GitFailure> {
     Some(GitFailure {
         fix: None,
+        is_denied: false,
         since: since.parse().unwrap(),
         reason: String::new(),
     })

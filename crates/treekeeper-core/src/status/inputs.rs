@@ -130,6 +130,8 @@ pub struct GitFailure {
     pub reason: String,
     /// The advice for it, unless it is known to pass by itself; safe to print.
     pub fix: Option<String>,
+    /// Whether the git host has refused the credential, or git has none.
+    pub is_denied: bool,
 }
 
 /// The tip of the branch.

@@ -247,7 +247,9 @@ impl Shell {
             .replace(&self.candidate, CANDIDATE)
             .replace(self.fixture.connect(), ZOOKEEPER)
             .replace(&self.fixture.repository.url(), URL)
-            .replace(self.home.to_str().unwrap(), "~");
+            .replace(self.home.to_str().unwrap(), "~")
+            // `status` omits the name of a machine if it is long.
+            .replace(" by ada, ", &format!(" by {ACTOR}, "));
         let names = self.names.iter();
         let text = held_for_no_time(&names.fold(text, |text, (shown, real)| text.replace(real, shown)));
         let words = text.split_inclusive(|end: char| end.is_whitespace() || "(),;'\"`".contains(end));

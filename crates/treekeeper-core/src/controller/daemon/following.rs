@@ -18,7 +18,7 @@ use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
 use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
-use crate::status::{GitFailure, StatusInputs};
+use crate::status::StatusInputs;
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {
@@ -170,11 +170,9 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::CoordinationChanged);
             }
             self.known.fetched_at = fetched.at;
-            self.known.git_failure = fetched.failure.map(|(since, failure)| GitFailure {
-                since,
-                fix: P::Service::fetch_fix(&failure),
-                reason: failure.message.into(),
-            });
+            self.known.git_failure = fetched
+                .failure
+                .map(|(since, failure)| P::Service::git_failure(since, &failure));
             self.known.behind = self.behind_source();
         }
 

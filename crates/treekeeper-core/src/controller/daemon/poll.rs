@@ -21,7 +21,7 @@ use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
 use crate::problem::Problem;
 use crate::report::ending;
-use crate::status::{Attempt, GitFailure};
+use crate::status::Attempt;
 
 /// The delay before retrying a poll that found the lock held. No watch reports the release of the lock.
 const LOCK_RETRY: Duration = Duration::from_secs(5);
@@ -196,11 +196,7 @@ impl<P: Process> Daemon<P> {
             .git_failure
             .take()
             .map_or_else(|| self.time(), |failure| failure.since);
-        self.known.git_failure = Some(GitFailure {
-            since,
-            reason: failure.message.to_string(),
-            fix: P::Service::fetch_fix(failure),
-        });
+        self.known.git_failure = Some(P::Service::git_failure(since, failure));
     }
 
     /// Returns how many commits the deployed commit is behind the newest, as of the last fetch.

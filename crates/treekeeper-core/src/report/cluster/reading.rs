@@ -11,6 +11,7 @@ use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 use self::sentence::sentence;
 use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
 use crate::report::lock::CandidateReport;
+use crate::report::status::commit_rows::deployed_row;
 use crate::status::drift::Drift;
 use crate::status::hosts::{HostState, is_behind};
 use crate::status::reading::ReadingWithDrift;
@@ -53,7 +54,8 @@ impl ReadingWithDrift {
             lines.push(("version", version.in_words().into()));
         }
         if let Some(state) = cluster.state.state() {
-            lines.extend(state_lines(cluster, state, subjects));
+            lines.extend(deployed_row(state, subjects, rows, now));
+            lines.extend(state_lines(cluster, state));
         }
 
         let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
@@ -167,19 +169,10 @@ fn plain(text: &str) -> String {
     printable(text).into_owned()
 }
 
-/// Returns the lines about the state.
-fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjects) -> Vec<Row> {
+/// Returns the lines about the state that follow the deployed commit.
+fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<Row> {
     let mut lines = Vec::new();
     let is_clean = state.phase == Phase::Clean;
-    if let Some(commit) = &state.commit {
-        // While batches are being applied, the state records who began them.
-        let whose = is_clean.then(|| format!(" by {} at {}", plain(&state.by), plain(&state.at)));
-        lines.push((
-            "deployed",
-            phrase!("{}{}", subjects.name(commit.as_str()), whose.unwrap_or_default()),
-        ));
-    }
-
     let named = cluster.version().ok().and_then(|version| version.revision());
     let is_held = matches!(
         cluster.version(),

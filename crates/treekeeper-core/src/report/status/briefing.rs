@@ -6,7 +6,7 @@ use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, phrase, printable, utc};
 use treekeeper_sync::access::Role;
 
-use super::sentence::UNSIGNED_STOP;
+use super::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind, next};
@@ -120,6 +120,9 @@ impl ClusterStatus {
             Is::Behind(_) | Is::Released(_) => ("The next commit is waiting for a sync", blocker),
             Is::Undeployed | Is::NeverSynced => ("No commit is deployed", blocker),
             Is::VersionChanged => ("The cluster version was changed manually", None),
+            Is::GitDown(_) | Is::Observing | Is::Incomparable(_) if self.is_denied_by_git() => {
+                (CREDENTIAL_HIDES_COMMITS, None)
+            }
             Is::GitDown(_) | Is::Observing | Is::Incomparable(_) if self.has(Kind::GitDown) => (
                 "The repository cannot be fetched, so newer commits may be missing",
                 None,

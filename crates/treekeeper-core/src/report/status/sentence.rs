@@ -10,6 +10,10 @@ use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 pub const HEAL_WITHHELD: &str =
     "Self-healing only reports the drift, because on_drift is \"never-overwrite\".";
 
+/// The headline of a cluster whose only problem is the git credential, without its full stop.
+pub(super) const CREDENTIAL_HIDES_COMMITS: &str =
+    "The git credential has expired or is invalid, so newer commits may be missing";
+
 /// The origin of a stop that has no note.
 pub(super) const UNSIGNED_STOP: &str = "by a host or a manual edit";
 
@@ -69,6 +73,24 @@ impl ClusterStatus {
 
     /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
     pub fn headline(&self) -> Phrase {
+        if !self.is_denied_by_git() {
+            return self.headline_about_cluster();
+        }
+        match self.leading() {
+            None => phrase!("{}.", CREDENTIAL_HIDES_COMMITS),
+            Some(_) => phrase!(
+                "{} The git credential has expired or is invalid.",
+                self.headline_about_cluster()
+            ),
+        }
+    }
+
+    /// Returns whether fetches fail for lack of a valid credential. That does not pass by itself, unlike an outage.
+    pub(super) fn is_denied_by_git(&self) -> bool {
+        matches!(self.find(Kind::GitDown), Some(Condition::GitDown(failure)) if failure.is_denied)
+    }
+
+    fn headline_about_cluster(&self) -> Phrase {
         let Some(failed) = self.failed_tree() else {
             if let Some(owed) = self.failing_search() {
                 return written_but(owed);

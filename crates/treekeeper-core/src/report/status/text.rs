@@ -1,8 +1,8 @@
 //! The text of `status`: what has happened, the next steps, and then the details.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Phrase, Revision, counted, listed, phrase};
+use treekeeper_model::{Phrase, counted, listed, phrase};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
@@ -12,11 +12,12 @@ use crate::promotion::{FailedChange, VerdictState};
 use crate::report::age;
 use crate::report::cluster::reading::{Row, Rows};
 use crate::report::hint::Invocation;
-use crate::status::drift::Drift;
 use crate::status::{ClusterStatus, Condition, HealthReason, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;
+/// The age from which a daemon's reading is stale.
+const STALE_AFTER: SignedDuration = SignedDuration::from_mins(2);
 /// The width of the column of labels.
 const LABEL_WIDTH: usize = 10;
 
@@ -91,7 +92,7 @@ impl ClusterStatus {
 
         if let Some(reading) = self.reading() {
             let own = reading
-                .rows(self.branch_row(subjects, now), subjects, rows, now)
+                .rows(self.branch_row(subjects, rows, now), subjects, rows, now)
                 .into_iter();
             let is_repeat = |(name, text): &Row| ["reload", "drift"].contains(name) && is_told(text);
             lines.extend(own.filter(|row| rows == Rows::All || !is_repeat(row)));
@@ -200,18 +201,28 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns the rows that say when a daemon has made its observations.
-    pub fn time_rows(&self) -> String {
-        let zxid = self
-            .reading()
-            .and_then(|reading| reading.zxid())
-            .map(|zxid| format!(", transaction 0x{:x}", zxid.0))
-            .unwrap_or_default();
-        let times = [(self.observed_at(), &zxid[..]), (self.known.drift_at, ", drift")];
-        times
-            .into_iter()
-            .filter_map(|(at, what)| Some(row("read at", &format!("{}{what}", at?))))
-            .collect()
+    /// Returns the rows that say when a daemon has made its observations; without `-v`, only for a stale reading.
+    pub fn time_rows(&self, rows: Rows, now: Timestamp) -> String {
+        let Some(at) = self.observed_at() else {
+            return String::new();
+        };
+        if rows == Rows::Notable {
+            if self.known.outage.is_none() && now.duration_since(at) < STALE_AFTER {
+                return String::new();
+            }
+            return row(
+                "read at",
+                &format!("{at:.0}, {} ago", age(at.as_millisecond(), now)),
+            );
+        }
+
+        let zxid = self.reading().and_then(|reading| reading.zxid());
+        let zxid = zxid.map(|zxid| format!(", transaction 0x{:x}", zxid.0));
+        let drift = self
+            .known
+            .drift_at
+            .map(|at| row("read at", &format!("{at}, drift")));
+        row("read at", &format!("{at}{}", zxid.unwrap_or_default())) + &drift.unwrap_or_default()
     }
 
     /// Returns the names and the texts of the last rows.
@@ -282,47 +293,6 @@ impl ClusterStatus {
             .map(Condition::message)
             .chain(self.known.unfollowed.clone().map(Phrase::from))
             .collect()
-    }
-
-    /// Returns the row that names the branch, and says how far it is ahead.
-    fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<Row> {
-        let parts: Vec<String> = self
-            .branch()
-            .map(str::to_owned)
-            .into_iter()
-            .chain(self.branch_lead(subjects, now))
-            .collect();
-        (!parts.is_empty()).then(|| ("branch", parts.join(", ").into()))
-    }
-
-    /// Returns how far the branch is ahead of the cluster, and when it was fetched.
-    fn branch_lead(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
-        let Some(fetched) = self.known.git_at() else {
-            let is_compared = matches!(self.drift(), Drift::Known(..));
-            return is_compared.then(|| "not fetched yet; --fetch checks for newer commits".to_owned());
-        };
-
-        // Name the newest commit that the stage holds back, or else the commit that is to be deployed.
-        let tip = self.known.held_back.last().map(|it| it.commit.as_str());
-        let target = if self.known.is_behind() {
-            self.target().map(Revision::as_str)
-        } else {
-            None
-        };
-        let released = self.known.pending_release().map(Revision::as_str);
-        let ahead = match (self.known.behind?, tip.or(released).or(target)) {
-            (0, None) => "up to date".to_owned(),
-            (0, Some(tip)) => format!("at {}, which is not newer", subjects.name(tip)),
-            (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),
-            (commits, Some(tip)) => {
-                format!("{} ahead, at {}", counted(commits, "commit"), subjects.name(tip))
-            }
-        };
-
-        Some(format!(
-            "{ahead} (fetched {} ago; --fetch refreshes)",
-            age(fetched.as_millisecond(), now)
-        ))
     }
 }
 

@@ -15,6 +15,7 @@ use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::status::GitFailure;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
@@ -23,7 +24,7 @@ use treekeeper_model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};
-use treekeeper_sync::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
+use treekeeper_sync::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::TreeDigest;
 use treekeeper_sync::solr;
 
@@ -397,8 +398,13 @@ impl controller::Service for Service {
         None
     }
 
-    fn fetch_fix(_: &Failure) -> Option<String> {
-        None
+    fn git_failure(since: Timestamp, failure: &Failure) -> GitFailure {
+        GitFailure {
+            since,
+            reason: failure.message.to_string(),
+            fix: None,
+            is_denied: false,
+        }
     }
 
     fn has_git_failed(receipt: &Receipt) -> bool {

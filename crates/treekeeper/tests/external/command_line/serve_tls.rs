@@ -47,7 +47,6 @@ fn cli_reaches_the_daemon_over_tls_without_zookeeper_access() {
     let status = run(&["status", "--exit-code"], 0);
     let shown: Vec<&str> = status
         .lines()
-        .filter(|line| !line.starts_with("read at"))
         .map(|line| {
             line.split(" by ")
                 .next()

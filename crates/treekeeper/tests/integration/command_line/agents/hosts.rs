@@ -70,7 +70,7 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <second short>.
     state     ok
-    deployed  <second short> "Edit" by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     fixture.said(&["hosts", "drain", "web-1", "--end"]);
@@ -79,7 +79,7 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
     state     converging
     next      restart the agent on web-1, or drain the host: `treekeeper hosts drain web-1`
     next      if web-1 is permanently out of service, remove the host instead: `treekeeper hosts remove web-1`
-    deployed  <second short> "Edit" by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     host      web-1  missing since TIME
     "#);

@@ -51,7 +51,7 @@ fn hosts_wait_until_the_canary_runs_the_version() {
     Converging: 0 of 2 hosts at <second short>.
     state     converging
     next      wait until the hosts have converged: `treekeeper hosts`
-    deployed  <second short> "Edit" by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     rollout   waiting for the canary web-1, then 1 other host
     host      web-1  <first short>  behind

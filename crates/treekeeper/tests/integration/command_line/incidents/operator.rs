@@ -31,7 +31,7 @@ fn resume_lifts_a_stop() {
     ALL STOP, by MACHINE since TIME: fire.
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
@@ -40,7 +40,7 @@ fn resume_lifts_a_stop() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <first short>.
     state     ok
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
 }
@@ -77,7 +77,7 @@ fn resume_after_an_agent_stop_restores_the_deployed_commit() {
     ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["stop"]), @r"
@@ -121,7 +121,7 @@ fn resume_accepts_only_a_valid_version_argument() {
     next      preview the next sync: `treekeeper plan`
     more      1 other step; -v shows all
     version   HEX
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
               the cluster version was later changed manually
     drift     unknown: HEX is not a branch, tag or commit of the repository
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
@@ -226,7 +226,7 @@ fn a_pause_ends_with_the_next_sync() {
     state     paused
     paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume`
     next      end the pause of host deploys: `treekeeper resume`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     fixture.said(&["pause"]);

@@ -233,8 +233,8 @@ fn rollback_prints_its_plan_applies_it_and_pins_the_cluster() {
     state     pinned
     next      review the next sync; if it reintroduces a change that was rolled back, push a revert first: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
-    deployed  <first short> "Edit" by MACHINE at TIME
-    branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
+    deployed  <first short> "Edit" by MACHINE, 0s ago
+    branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago)
     "#);
     assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME rollback +1 ~1 -1 MACHINE");
     // The command that the last deployment suggested for undoing it is what was run.

@@ -75,6 +75,15 @@ fn git_authentication_failure_is_shown_once_without_changing_the_state() {
         status.contains("state     ok") && status.contains("renew this user's git credential"),
         "{status}"
     );
+    assert!(status.starts_with("The git credential has expired"), "{status}");
+    run("stop").expect(0);
+    let status = run("status").stdout;
+    let headline = status.lines().next().unwrap();
+    assert!(
+        headline.starts_with("ALL STOP") && headline.contains("credential"),
+        "{status}"
+    );
+    run("resume").expect(0);
     std::fs::remove_file(expired).unwrap();
     assert!(!run("status --fetch").stdout.contains("denied"));
 
@@ -86,6 +95,7 @@ fn git_authentication_failure_is_shown_once_without_changing_the_state() {
         page.contains("class=\"now wait\"")
             && page.matches("publickey").count() == 1
             && page.contains("Renew")
+            && page.contains("The git credential has expired")
     });
 }
 

@@ -20,7 +20,7 @@ fn status_shows_hosts_and_their_errors() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converged: 1 of 1 hosts at <first short>.
     state     ok
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     fixture.session().create(
@@ -40,7 +40,7 @@ fn status_shows_hosts_and_their_errors() {
     cause     the deploy failed on web-2: no space\u{1b}[31m; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>

@@ -23,7 +23,7 @@ fn external_stop_does_not_inherit_an_earlier_reason() {
     ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     note      an earlier stop, by MACHINE since TIME: fire; the cluster version was set afterward
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
@@ -85,8 +85,8 @@ fn stop_report_includes_host_errors() {
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
     next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     more      1 other step; -v shows all
-    deployed  <first short> "Edit" by MACHINE at TIME
-    branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
+    deployed  <first short> "Edit" by MACHINE, 0s ago
+    branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago)
     host      web-1  012345678901  error
     host      web-2  fine
     host      web-3  no version  error: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx ... xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx
@@ -205,7 +205,7 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
     paused    self-healing of /a until TIME (by MACHINE since TIME); to lift it: `treekeeper resume --heal /a`
     next      end the pause of automatic syncs: `treekeeper resume --sync`
     more      1 other step; -v shows all
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused. Ended: automatic syncs until TIME (by MACHINE since TIME): a drill.");

@@ -161,12 +161,12 @@ fn demo_output_matches_snapshot() {
        state     stopped
        failed    741c0bc6c378 "No workers": /shop
        cause     the deploy failed on web-1: /bin/sh exited with code 1: no workers; 0 hosts succeeded
-       stopped   by web-1 since TIME: 741c0bc6c378 failed; lifting it leaves the failed commit live: `treekeeper resume`
+       stopped   by web-1 since TIME; lifting it leaves the failed commit live: `treekeeper resume`
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
        next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
        more      1 other step; -v shows all
-       deployed  741c0bc6c378 "No workers" by MACHINE at TIME
+       deployed  741c0bc6c378 "No workers" by MACHINE, 0s ago
        branch    main, up to date (fetched 0s ago; --fetch refreshes)
        host      web-1  a8bcc9df25be  error
        host      web-2  a8bcc9df25be

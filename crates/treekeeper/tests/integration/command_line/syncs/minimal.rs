@@ -243,7 +243,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <second short>.
     state     ok
-    deployed  <second short> "Edit" by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE, 0s ago
     orphans   /b /d
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);

@@ -55,9 +55,9 @@ fn unchanged_tree_does_not_bump_the_version() {
     Converging: 0 of 1 hosts at <first short>.
     state     converging
     next      wait until the hosts have converged: `treekeeper hosts`
-    deployed  <first short> "Edit" by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE, 0s ago
     seen      <readme short>, which has the same tree
-    branch    main, 1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
+    branch    main, 1 commit ahead, with the same tree (fetched 0s ago)
     host      web  older  behind
     "#);
     let reported: Value =

@@ -85,6 +85,10 @@ pub enum Event {
 enum Part {
     /// An event that always has a message of its own.
     Alone,
+    /// ALL STOP, whose message has the failure that has raised it, if any.
+    Stop,
+    /// Errors of hosts.
+    HostFailure,
     /// A failure whose stop or rollback has not finished. Only chats get it.
     EarlyFailure,
     /// A failure whose response has finished.

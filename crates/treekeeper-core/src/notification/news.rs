@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::cluster::StopNote;
 use treekeeper_model::code::Code;
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
@@ -123,6 +124,13 @@ impl News {
         }
     }
 
+    /// Replaces the text, with its commands and commits.
+    pub(super) fn set_text(&mut self, text: &Phrase) {
+        self.text = text.to_string();
+        self.commands = text.commands();
+        self.commits = text.commits();
+    }
+
     /// Returns the text with its commands and commits.
     pub fn phrase(&self) -> Phrase {
         Phrase::restored(&self.text, &self.commands, &self.commits)
@@ -144,19 +152,7 @@ impl NotifiedState {
 
         news.extend(self.of_restore(report, now).map(|news| (news, Part::Alone)));
 
-        // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
-        // notified too.
-        for (event, holds, text) in lasting(report, now) {
-            match holds {
-                Some(true) if self.lasting.insert(event) => news.push(alone(event, text, report.commit())),
-                Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
-                    let text = "The cluster is no longer stopped.".into();
-                    news.push(alone(Event::Resumed, text, report.commit()));
-                }
-                _ => {}
-            }
-        }
-
+        news.extend(self.of_lasting(report, now));
         news.extend(self.of_verdicts(report));
         news.extend(self.of_stage(report).into_iter().map(|news| (news, Part::Alone)));
 
@@ -194,7 +190,41 @@ impl NotifiedState {
         }
 
         if let Some(text) = self.failing(report) {
-            news.push(alone(Event::HostFailed, text.into(), report.commit()));
+            let failure = News::new(Event::HostFailed, text.into(), report.commit(), report);
+            news.push((failure, Part::HostFailure));
+        }
+        news
+    }
+
+    /// Returns the events of the ongoing states that have begun, such as drift, and the end of a stop.
+    fn of_lasting(&mut self, report: &ClusterStatus, now: Timestamp) -> Vec<(News, Part)> {
+        // A rollback lifts the stop of a failure, so such a stop at another commit is a new one, even if no status has
+        // shown the cluster without it.
+        let deployed = report.commit().map(Revision::as_str);
+        if automatic_stop(report).is_some() && deployed.is_some() && self.commit.as_deref() != deployed {
+            self.lasting.remove(&Event::Stopped);
+        }
+
+        let mut news = Vec::new();
+        for (event, holds, text) in lasting(report, now) {
+            match holds {
+                Some(true) if self.lasting.insert(event) => {
+                    let part = if event == Event::Stopped {
+                        Part::Stop
+                    } else {
+                        Part::Alone
+                    };
+                    news.push((News::new(event, text, report.commit(), report), part));
+                }
+                Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
+                    let text = "The cluster is no longer stopped.".into();
+                    news.push((
+                        News::new(Event::Resumed, text, report.commit(), report),
+                        Part::Alone,
+                    ));
+                }
+                _ => {}
+            }
         }
         news
     }
@@ -424,6 +454,12 @@ pub(super) fn overwritten(status: &ClusterStatus, commit: Option<&str>) -> Strin
         }
         _ => String::new(),
     }
+}
+
+/// Returns the note of the current stop, if the failure of a commit has raised it.
+pub(super) fn automatic_stop(status: &ClusterStatus) -> Option<&StopNote> {
+    let note = status.reading()?.cluster().stop_note()?;
+    note.is_automatic().then_some(note)
 }
 
 /// Returns the commits behind the failure of a commit, even if a later one has failed since.

@@ -34,7 +34,7 @@ pub struct Sink {
 pub enum Subscription {
     /// One message for each of these events.
     Events(BTreeSet<Event>),
-    /// The same for people, who get one message for a failure and its automatic rollback.
+    /// The same for people, who get one message for a failure and its automatic rollback or stop.
     Chat(BTreeSet<Event>),
     Commits(Until),
 }

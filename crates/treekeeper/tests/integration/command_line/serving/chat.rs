@@ -3,8 +3,11 @@
 use treekeeper_testkit::waiting::wait;
 
 use super::receiver::{Receiver, Reply, wait_for_empty_outbox};
+use crate::support::commands::machine::{configured, host};
 use crate::support::fixture::Fixture;
+use crate::support::foreground::Foreground;
 use crate::support::locks::{OtherClientLock, Style};
+use crate::support::treekeeper::Treekeeper;
 
 /// A daemon that has deployed a healthy commit, with one chat for each selection of events.
 struct Chats {
@@ -36,6 +39,21 @@ impl Chats {
         let started = Chats { fixture, chats, good };
         started.wait_for("Deployed");
         started
+    }
+
+    /// Starts the agent of a host that deploys the good commit, and nothing after it.
+    fn host_whose_disk_fills(&self) -> (Treekeeper, Foreground) {
+        let script = "if [ -e ~/full ]; then echo No space left; exit 1; fi; touch ~/full";
+        let machine = configured(
+            &self.fixture,
+            "web-1",
+            &format!("deploy = ['sh', '-c', '{script}']"),
+        );
+        let agent = Foreground::start(&machine, &["agent"]);
+        wait("the first deploy", || {
+            host(&self.fixture, "web-1")["version"] == self.good
+        });
+        (machine, agent)
     }
 
     /// Waits until the first chat has got a text, and nothing else is queued.
@@ -114,12 +132,64 @@ fn failure_does_not_wait_for_a_late_rollback() {
 }
 
 #[test]
-fn stop_has_a_message_of_its_own() {
-    let chats = Chats::start(Some("stop"), &[""]);
+fn failure_and_its_stop_are_one_message() {
+    let selections = ["", "events = ['stopped']", "events = ['deployment-failed']"];
+    let chats = Chats::start(Some("stop"), &selections);
     let bad = chats.fixture.push(0);
+    chats.chats[2].wait_until("the failure", |request| request.text.contains("no workers"));
     chats.wait_for("ALL STOP");
-    chats.wait_for("\\\" failed: ");
-    assert_eq!(chats.since(0, &bad).len(), 2, "{:?}", chats.since(0, &bad));
+
+    let [stop] = &chats.since(0, &bad)[..] else {
+        panic!("{:?}", chats.since(0, &bad));
+    };
+    assert!(stop.contains("(no workers)") && stop.contains("Next: "), "{stop}");
+    assert_eq!(chats.since(1, &bad), chats.since(0, &bad));
+    assert_eq!(chats.since(2, &bad).len(), 1);
+}
+
+#[test]
+fn failure_on_a_host_and_its_stop_are_one_message() {
+    for on_failure in [None, Some("stop")] {
+        let chats = Chats::start(on_failure, &["", "events = ['host-failed']"]);
+        let (_host, _agent) = chats.host_whose_disk_fills();
+        let bad = chats.fixture.push(2);
+        chats.chats[1].wait_until("the host's error", |request| request.text.contains("web-1"));
+        if on_failure.is_some() {
+            chats.fixture.wait_for_verdict("", &bad, "failed");
+        }
+        chats.wait_for("ALL STOP");
+
+        let [stop] = &chats.since(0, &bad)[..] else {
+            panic!("{:?}", chats.since(0, &bad));
+        };
+        assert!(stop.contains("web-1") && stop.contains("No space left"), "{stop}");
+    }
+}
+
+#[test]
+fn last_message_says_that_the_rollback_has_failed_too() {
+    for on_failure in [None, Some("rollback")] {
+        let chats = Chats::start(on_failure, &[""]);
+        let (_host, _agent) = chats.host_whose_disk_fills();
+        let bad = chats.fixture.push(2);
+        chats.wait_for("ALL STOP");
+        if on_failure.is_none() {
+            chats
+                .fixture
+                .run(&format!("rollback {} --force", chats.good))
+                .expect(0);
+        }
+        chats.wait_for("failed too");
+
+        let messages = chats.since(0, &bad);
+        assert!(
+            messages
+                .last()
+                .unwrap()
+                .contains("The rollback has failed too, on web-1."),
+            "{messages:#?}"
+        );
+    }
 }
 
 #[test]

@@ -163,8 +163,7 @@ fn read(source: &mut RepositorySource, commit: &Revision, settings: &Settings) -
             .reasons
             .into_iter()
             .next()
-            .unwrap_or_default()
-            .into(),
+            .unwrap_or_default(),
     ))
 }
 

@@ -5,13 +5,11 @@ mod sentence;
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Phase};
 use treekeeper_model::lock_queue::Queue;
-use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 
 use self::sentence::sentence;
 use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
 use crate::report::lock::CandidateReport;
-use crate::report::status::commit_rows::deployed_row;
 use crate::status::drift::Drift;
 use crate::status::hosts::{HostState, is_behind};
 use crate::status::reading::ReadingWithDrift;
@@ -36,17 +34,17 @@ impl ReadingWithDrift {
         sentence(self.cluster(), self.convergence())
     }
 
-    /// Returns the report's rows in a status, with the row of the `branch`.
+    /// Returns the report's rows in a status, with the rows of the `deployed` commit and the `branch`.
     pub(crate) fn rows(
         &self,
+        deployed: Option<Row>,
         branch: Option<Row>,
-        subjects: &Subjects,
         rows: Rows,
         now: Timestamp,
     ) -> Vec<Row> {
         let cluster = &self.observation.cluster;
         let mut lines = Vec::new();
-        lines.extend(self.after_sync.sentences().map(|text| ("reload", text.into())));
+        lines.extend(self.after_sync.sentences().map(|text| ("reload", text)));
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
             && (rows == Rows::All || self.names_another_version())
@@ -54,7 +52,7 @@ impl ReadingWithDrift {
             lines.push(("version", version.in_words().into()));
         }
         if let Some(state) = cluster.state.state() {
-            lines.extend(deployed_row(state, subjects, rows, now));
+            lines.extend(deployed);
             lines.extend(state_lines(cluster, state));
         }
 
@@ -74,7 +72,7 @@ impl ReadingWithDrift {
 
         let has_no_drift = matches!(self.drift, Drift::Known(..)) && !self.drift.is_found();
         if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
-            lines.push(("drift", self.drift.reported().into()));
+            lines.push(("drift", self.drift.reported()));
         }
 
         lines.extend(branch);

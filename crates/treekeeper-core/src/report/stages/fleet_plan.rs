@@ -141,7 +141,7 @@ impl PlanGroup {
                     changes: None,
                     text,
                     markdown,
-                    reasons: vec![failure.message.into()],
+                    reasons: vec![failure.message],
                 };
             }
         };

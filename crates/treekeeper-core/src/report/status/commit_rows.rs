@@ -22,7 +22,7 @@ const SUBJECT_WIDTH_MIN: usize = 10;
 const ELLIPSIS: &str = "...";
 
 /// Returns the row that names the deployed commit, with its age and the user who has deployed it.
-pub(crate) fn deployed_row(
+pub(super) fn deployed_row(
     state: &ClusterState,
     subjects: &Subjects,
     rows: Rows,

@@ -1,7 +1,7 @@
 //! The status of a cluster as text, as JSON and for `monitor`. [`crate::status`] decides what it says.
 
 mod briefing;
-pub(crate) mod commit_rows;
+mod commit_rows;
 mod json;
 mod monitoring;
 mod quotations;

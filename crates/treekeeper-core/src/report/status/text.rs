@@ -7,6 +7,7 @@ use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
 use super::briefing::HoldRow;
+use super::commit_rows::deployed_row;
 use super::quotations::Quotations;
 use crate::promotion::{FailedChange, VerdictState};
 use crate::report::age;
@@ -91,9 +92,10 @@ impl ClusterStatus {
         }
 
         if let Some(reading) = self.reading() {
-            let own = reading
-                .rows(self.branch_row(subjects, rows, now), subjects, rows, now)
-                .into_iter();
+            let state = reading.cluster().state.state();
+            let deployed = state.and_then(|state| deployed_row(state, subjects, rows, now));
+            let branch = self.branch_row(subjects, rows, now);
+            let own = reading.rows(deployed, branch, rows, now).into_iter();
             let is_repeat = |(name, text): &Row| ["reload", "drift"].contains(name) && is_told(text);
             lines.extend(own.filter(|row| rows == Rows::All || !is_repeat(row)));
         }

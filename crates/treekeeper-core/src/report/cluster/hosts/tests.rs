@@ -148,7 +148,7 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
         status
             .rows(
                 None,
-                &Default::default(),
+                None,
                 crate::report::reading::Rows::All,
                 NOW.parse().unwrap(),
             )

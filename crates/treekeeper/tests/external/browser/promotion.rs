@@ -36,12 +36,12 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     assert_eq!(browser.texts(".stage h2"), ["dev", "prod"]);
 
     let bad = fixture.push(0);
-    see("\"Edit\" failed and was rolled back: the health check exited with 1 (no workers)");
+    see("\"Edit\" was rolled back: the health check exited with 1 (no workers)");
     see("\"Edit\" will not be deployed: the commit failed in dev-1");
     assert_eq!(fixture.json("dev-1", "/app")["workers"], 1);
 
     let fix = fixture.push(2);
-    see("This commit is healthy");
+    see("\"Edit\" is healthy");
     see("\"Edit\" is waiting for approval in stage prod");
     assert_eq!(
         [fixture.version_of("prod-1"), fixture.version_of("prod-2")],

@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::support::page_files::patched;
 use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_section, set_up_from};
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
@@ -59,6 +60,18 @@ fn practice() -> Shell {
         &mut shell,
     );
     shell
+}
+
+#[test]
+fn diff_of_a_page_applies_only_where_its_context_is_unique() {
+    let file = "/a\n  n = 1\n/b\n  n = 1\n";
+    assert_eq!(
+        patched(file, " /b\n-  n = 1\n+  n = 2\n@@\n+/c\n").unwrap(),
+        "/a\n  n = 1\n/b\n  n = 2\n/c\n"
+    );
+    for diff in ["-  n = 1\n+  n = 2\n", "-  n = 3\n", "/a\n"] {
+        assert!(patched(file, diff).is_err(), "{diff}");
+    }
 }
 
 #[test]

@@ -20,6 +20,7 @@ pub mod manifests;
 pub mod mirror;
 pub mod original;
 pub mod other_client;
+pub mod page_files;
 pub mod pages;
 pub mod releases;
 pub mod requests;

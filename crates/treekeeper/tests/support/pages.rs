@@ -1,6 +1,7 @@
 //! Runs every command of a page of the manual, in order, and compares its output with the page.
 //!
 //! A `console` block holds commands after `$ ` (continued after `> `), their output, and `[exit code N]` if that is not 0.
+//! A `diff` block edits a file, and other blocks can create one (see `page_files`).
 //! The output omits `INFO` lines, unless the page shows one.
 //! Two kinds of comments are hidden from readers: `<!-- zookeeper: ... -->` is an action of another client (see
 //! `meanwhile`), and `<!-- setup: ... -->` is a shell command that must succeed, in which `await COMMAND` repeats a
@@ -17,6 +18,7 @@ use treekeeper_testkit::wire::client::named_chroot_on;
 
 use super::fixture::Fixture;
 use super::other_client::OtherClient;
+use super::page_files::FileBlock;
 use super::server::Server;
 
 /// What the page shows instead of text that differs from run to run.
@@ -44,6 +46,8 @@ enum Chunk {
     Meanwhile(String),
     /// A hidden shell command.
     Setup(String),
+    /// The effect of the block before it, whose lines are text.
+    File(FileBlock),
     /// A command, what it prints, and how it is meant to end.
     Command {
         lines: Vec<String>,
@@ -60,9 +64,19 @@ fn exit_code_in(line: &str) -> Option<i32> {
 fn chunks(page: &str) -> Vec<Chunk> {
     let mut chunks = Vec::new();
     let mut in_console = false;
+    let mut file: Option<FileBlock> = None;
+    let mut caption = "";
     for line in page.lines() {
-        if line.starts_with("```") {
-            in_console = line == "```console";
+        if let Some(language) = line.strip_prefix("```") {
+            in_console = language == "console";
+            chunks.push(Chunk::Text(line.to_owned()));
+            chunks.extend(file.take().map(Chunk::File));
+            if !language.is_empty() {
+                file = FileBlock::below(caption, language);
+            }
+            caption = "";
+        } else if let Some(file) = &mut file {
+            file.text += &format!("{line}\n");
             chunks.push(Chunk::Text(line.to_owned()));
         } else if let Some(command) = line.strip_prefix("$ ").filter(|_| in_console) {
             chunks.push(Chunk::Command {
@@ -89,6 +103,9 @@ fn chunks(page: &str) -> Vec<Chunk> {
         } else if let Some(command) = line.strip_prefix("<!-- setup: ") {
             chunks.push(Chunk::Setup(command.strip_suffix(" -->").unwrap().to_owned()));
         } else {
+            if !line.is_empty() {
+                caption = line;
+            }
             chunks.push(Chunk::Text(line.to_owned()));
         }
     }
@@ -117,7 +134,8 @@ impl Shell {
     pub fn new() -> Shell {
         // The sizes of transactions in the pages count the name of the chroot, so its length is fixed.
         static SHELLS: AtomicU8 = AtomicU8::new(0);
-        let name = format!("d{}", char::from(b'a' + SHELLS.fetch_add(1, Ordering::Relaxed)));
+        let number = SHELLS.fetch_add(1, Ordering::Relaxed);
+        let name = String::from_iter([b'd' + number / 26, b'a' + number % 26].map(char::from));
         Shell::on(&named_chroot_on(&Server::shared().address(), &name))
     }
 
@@ -197,12 +215,26 @@ impl Shell {
         }
     }
 
+    /// Creates or edits a file as a block of the page shows.
+    fn apply(&self, block: &FileBlock) {
+        let file = match block.path.strip_prefix("~/") {
+            Some(path) => self.home.join(path),
+            None => self.directory.join(&block.path),
+        };
+        block.apply(&file, &self.with_real_names(&block.text));
+    }
+
+    /// Replaces the page's names by this run's.
+    fn with_real_names(&self, text: &str) -> String {
+        let text = text.replace(CANDIDATE, &self.candidate);
+        let names = self.names.iter();
+        names.fold(text, |text, (shown, real)| text.replace(shown, real))
+    }
+
     /// Runs a command of the page in a shell, and returns what it prints, both streams in the order of their
     /// output, and its exit code.
     pub fn run(&mut self, command: &str) -> (String, i32) {
-        let command = command.replace(CANDIDATE, &self.candidate);
-        let names = self.names.iter();
-        let command = names.fold(command, |text, (shown, real)| text.replace(shown, real));
+        let command = self.with_real_names(command);
         let path = std::env::var("PATH").unwrap_or_default();
         let bin = self.fixture.repository.place("bin");
         let left = self.home.join("left-in");
@@ -359,12 +391,28 @@ pub fn play_section(path: &str, heading: &str, shell: &mut Shell) {
     play_text(path, &section(path, heading), shell, 0);
 }
 
+/// Runs each second-level section that has commands in a new shell.
+pub fn play_each_section(path: &str, new_shell: impl Fn() -> Shell) {
+    let page = read_page(path);
+    let headings = page.lines().filter_map(|line| line.strip_prefix("## "));
+    let with_commands =
+        Vec::from_iter(headings.filter(|heading| section(path, heading).contains("```console")));
+    assert!(!with_commands.is_empty(), "{path} has no commands");
+    for heading in with_commands {
+        play_section(path, heading, &mut new_shell());
+    }
+}
+
 /// Runs the commands of a section only for their effect, on a cluster with which they print other numbers.
 pub fn set_up_from(path: &str, heading: &str, shell: &mut Shell) {
     for chunk in chunks(&section(path, heading)) {
-        if let Chunk::Command { lines, exit_code, .. } = chunk {
-            let (printed, code) = shell.run(&lines.join("\n"));
-            assert_eq!(code, exit_code, "{lines:?}\n{printed}");
+        match chunk {
+            Chunk::Command { lines, exit_code, .. } => {
+                let (printed, code) = shell.run(&lines.join("\n"));
+                assert_eq!(code, exit_code, "{lines:?}\n{printed}");
+            }
+            Chunk::File(block) => shell.apply(&block),
+            Chunk::Text(_) | Chunk::Meanwhile(_) | Chunk::Setup(_) => {}
         }
     }
 }
@@ -391,6 +439,7 @@ fn play_text(path: &str, text: &str, shell: &mut Shell, commands_min: usize) {
     for chunk in chunks(text) {
         match chunk {
             Chunk::Text(line) => written.push_str(&format!("{line}\n")),
+            Chunk::File(block) => shell.apply(&block),
             Chunk::Meanwhile(words) => {
                 shell.meanwhile(&words);
                 written.push_str(&format!("<!-- zookeeper: {words} -->\n"));

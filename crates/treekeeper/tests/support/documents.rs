@@ -36,6 +36,7 @@ pub fn documents() -> Vec<(String, String)> {
     for name in [
         "docs/reference/drift.md",
         "docs/reference/health.md",
+        "docs/reference/notifications.md",
         "docs/reference/promotion.md",
         "docs/reference/solr.md",
         "docs/reference/servers.md",

@@ -6,6 +6,8 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use treekeeper_testkit::waiting::wait;
 
+use super::receiver::{Receiver, Reply};
+use crate::support::documents::{blocks, root};
 use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::requests::{get, request, state};
 
@@ -188,6 +190,44 @@ fn each_webhook_rejection_cause_is_logged_once() {
             "the request has no signature; configure the secret from [webhook] in the forge"
         ]
     );
+}
+
+#[test]
+fn guide_shows_the_log_lines_of_a_webhook_and_the_slack_message() {
+    let page = std::fs::read_to_string(root().join("docs/deploy/notifications.md")).expect("the page exists");
+    let fixture = Fixture::synced(APP_FILES);
+    let slack = Receiver::start(&[Reply::Status(200)]);
+    let url = fixture.treekeeper.file("slack", &slack.url);
+    let secret = fixture.treekeeper.file("secret", SECRET);
+    let notify = blocks("toml", &page)[1].replace("/etc/treekeeper/slack", &url.display().to_string());
+    fixture.configure(&format!(
+        "serve.hosts = ['tk.example.com']\nwebhook.secret.file = {secret:?}\n{notify}"
+    ));
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
+    slack.wait_until("the first sync", |request| request.text.contains("Deployed"));
+
+    std::fs::write(fixture.repository.path().join("app.zk"), "/app\n  n = 4\n")
+        .expect("the file can be written");
+    let commit = fixture.commit_work_tree("Four threads");
+    let post = |host: &str, signature: &str| {
+        let head =
+            format!("POST /hooks/git HTTP/1.1\r\nHost: {host}\r\nX-Hub-Signature-256: sha256={signature}");
+        request(&address, &head, "{}").0
+    };
+    assert_eq!(post("tk.example.com:7070", &signed("[]")), 401);
+    assert_eq!(post("git.example.com:7070", &signed("{}")), 421);
+    assert_eq!(post("tk.example.com:7070", &signed("{}")), 202);
+    slack.wait_until("the second sync", |request| request.text.contains("Four threads"));
+
+    let message = slack.received().last().expect("a message").json()["text"].clone();
+    let seen = daemon.messages_until_ended("-TERM") + message.as_str().expect("a text");
+    // The first block is the forge's form.
+    for line in blocks("text", &page)[1..].concat().lines() {
+        assert!(
+            seen.contains(&line.replace("40fe527c3781", &commit[..12])),
+            "{line}\n{seen}"
+        );
+    }
 }
 
 #[test]

@@ -7,15 +7,17 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::page_files::patched;
-use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_section, set_up_from};
+use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_each_section, play_section, set_up_from};
+use crate::support::server::Server;
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
 /// The sections that start from the practice repository.
-const GUIDES: [(&str, &str); 11] = [
+const GUIDES: [(&str, &str); 12] = [
     ("deploy/guards.md", "Limit deletions"),
     ("deploy/guards.md", "Protect znodes"),
-    ("deploy/pull-requests.md", "Save a plan"),
-    ("deploy/pull-requests.md", "Trace a value"),
+    ("deploy/plans.md", "Save a plan"),
+    ("deploy/plans.md", "Include drift with a snapshot"),
+    ("deploy/plans.md", "Trace a value"),
     ("deploy/serve.md", "Run the daemon"),
     ("deploy/agents.md", "Set up an agent"),
     ("deploy/agents.md", "Deploy to a canary first"),
@@ -25,8 +27,6 @@ const GUIDES: [(&str, &str); 11] = [
     ("incidents/stuck-lock.md", "Release the lock"),
 ];
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
-const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/pull-requests.md");
-const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/adopt/init.md");
 
 /// Returns a shell with an empty home directory.
 fn newcomer() -> Shell {
@@ -83,7 +83,7 @@ fn single_example_guides_run_from_start_to_finish() {
 
 #[test]
 fn lifecycle_guide_runs_from_a_rename_to_the_removal() {
-    let mut shell = practice();
+    let mut shell = Shell::new();
     let other = Shell::new();
     shell
         .names
@@ -95,7 +95,7 @@ fn lifecycle_guide_runs_from_a_rename_to_the_removal() {
 #[test]
 fn readme_and_migration_examples_match_the_actual_output() {
     play_section(README, "Example", Shell::new().forget_repository());
-    play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 4);
+    play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 2);
 }
 
 #[test]
@@ -132,8 +132,7 @@ fn tutorial_commands_behave_as_documented() {
 
 #[test]
 fn ci_guide_commands_behave_as_documented() {
-    let mut shell = Shell::new();
-    play_section(CI, "Check pull requests in CI", &mut shell);
+    play(&format!("{MANUAL}/deploy/pull-requests.md"), &mut Shell::new(), 5);
 }
 
 /// The commands of README.md that build or install, and what runs the same.
@@ -177,8 +176,45 @@ fn every_readme_shell_command_is_covered_by_a_test() {
 }
 
 #[test]
+fn mount_reference_examples_behave_as_documented() {
+    play_each_section(&format!("{MANUAL}/reference/mounts.md"), Shell::new);
+}
+
+#[test]
+fn drift_reference_examples_behave_as_documented() {
+    play_each_section(&format!("{MANUAL}/reference/drift.md"), practice);
+}
+
+#[test]
+fn health_reference_examples_behave_as_documented() {
+    play_each_section(&format!("{MANUAL}/reference/health.md"), practice);
+}
+
+#[test]
+fn promotion_reference_examples_behave_as_documented() {
+    play_each_section(&format!("{MANUAL}/reference/promotion.md"), || {
+        let mut shell = practice();
+        for shown in ["zk-dev:2181", "zk-eu:2181", "zk-us:2181"] {
+            shell.names.push((shown, Server::shared().chroot()));
+        }
+        shell
+    });
+}
+
+#[test]
 fn adoption_guide_commands_behave_as_documented() {
+    play(
+        &format!("{MANUAL}/adopt/init.md"),
+        Shell::new().forget_repository(),
+        10,
+    );
+}
+
+#[test]
+fn layers_guide_gives_each_cluster_its_own_tree() {
     let mut shell = Shell::new();
-    play_section(ADOPTING, "Add an application", &mut shell);
-    play_section(ADOPTING, "Export tree files", &mut Shell::new());
+    shell
+        .names
+        .push(("zk-dev:2181", Shell::new().fixture.connect().to_owned()));
+    play(&format!("{MANUAL}/adopt/layers.md"), shell.forget_repository(), 6);
 }

@@ -15,9 +15,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use treekeeper_testkit::wire::client::named_chroot_on;
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::fixture::Fixture;
-use super::other_client::OtherClient;
+use super::other_client::{OtherClient, wait};
 use super::page_files::FileBlock;
 use super::server::Server;
 
@@ -183,7 +184,7 @@ impl Shell {
     }
 
     /// Runs an action of another client: `create PATH [DATA]`, `set PATH DATA`, `delete PATH`, `deleteall PATH`,
-    /// `candidate PREFIX [DATA]` (of a lock; its session stays open).
+    /// `candidate PREFIX [DATA]` (of a lock; its session stays open), `restrict PATH` (only loopback may write).
     fn meanwhile(&mut self, words: &str) {
         let mut words = words.splitn(3, ' ');
         let (verb, path) = (words.next().unwrap(), words.next().unwrap());
@@ -195,6 +196,13 @@ impl Shell {
             }
             "delete" => self.fixture.session().delete(path),
             "deleteall" => self.delete_all(path),
+            "restrict" => {
+                let acl = [
+                    Acl::anyone(Permissions::READ),
+                    Acl::new(Permissions::ALL, "ip", "127.0.0.1"),
+                ];
+                wait(self.fixture.session().client().set_acl(path, &acl, -1)).unwrap();
+            }
             "candidate" => {
                 let other = OtherClient::connect(self.fixture.connect());
                 let made = other.create_candidate(path, data);
@@ -226,7 +234,10 @@ impl Shell {
 
     /// Replaces the page's names by this run's.
     fn with_real_names(&self, text: &str) -> String {
-        let text = text.replace(CANDIDATE, &self.candidate);
+        let text = text
+            .replace(CANDIDATE, &self.candidate)
+            .replace(ZOOKEEPER, self.fixture.connect())
+            .replace(URL, &self.fixture.repository.url());
         let names = self.names.iter();
         names.fold(text, |text, (shown, real)| text.replace(shown, real))
     }

@@ -52,9 +52,8 @@ fn documented_commands_use_valid_arguments() {
 
 #[test]
 fn documented_dev_server_script_fails_only_for_an_invalid_file() {
-    let page = fs::read_to_string(root().join("docs/deploy/pull-requests.md")).unwrap();
-    let (_, section) = page.split_once("## Test without Java").unwrap();
-    let script = blocks("sh", section)[0]
+    let page = fs::read_to_string(root().join("docs/dev-server.md")).unwrap();
+    let script = blocks("sh", &page)[0]
         .replace("--import", "--listen 127.0.0.1:0 --import")
         // The test must not depend on the usual port.
         .replace("127.0.0.1:2181", "$(cut -d ' ' -f 4 server.log)");

@@ -42,9 +42,8 @@ fn practice() -> Shell {
     let mut shell = newcomer();
     let directory = shell.home.join(".config/treekeeper");
     let settings = format!(
-        "zookeeper = '{}'\n[git]\nurl = \"{}/trees\"\n",
-        shell.fixture.connect(),
-        shell.home.display()
+        "zookeeper = '{}'\n[git]\nurl = \"../trees\"\n",
+        shell.fixture.connect()
     );
     fs::create_dir_all(&directory).unwrap();
     fs::write(directory.join("treekeeper.toml"), settings).unwrap();
@@ -95,7 +94,7 @@ fn lifecycle_guide_runs_from_a_rename_to_the_removal() {
 #[test]
 fn readme_and_migration_examples_match_the_actual_output() {
     play_section(README, "Example", Shell::new().forget_repository());
-    play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 2);
+    play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 4);
 }
 
 #[test]

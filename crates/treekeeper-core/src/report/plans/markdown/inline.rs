@@ -34,14 +34,15 @@ pub(super) fn sentence(phrase: &Phrase) -> String {
 /// Returns text as prose. Its paths, settings and values are code, and a long text loses its middle.
 pub(super) fn prose(text: &str) -> String {
     let text = abridged(&printable(text), SENTENCE_END_MAX, SENTENCE_END_MAX);
-    let words = words(&text);
+    let words = with_whole_settings(&words(&text));
+    let is_arrow = |word: Option<&String>| word.is_some_and(|word| word == ARROW);
     let written = words.iter().enumerate().map(|(place, word)| {
-        if *word == ARROW {
+        if word == ARROW {
             return "→".to_owned();
         }
         let inner = word.trim_start_matches('(');
         let bare = inner.trim_end_matches(['.', ',', ':', ';', ')']);
-        let is_value = words.get(place + 1) == Some(&ARROW) || words[..place].last() == Some(&ARROW);
+        let is_value = is_arrow(words.get(place + 1)) || is_arrow(words[..place].last());
         let shown = match bare.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
             Some(quoted) => span(quoted),
             None if bare.is_empty() || (is_plain(bare) && !is_value) => bare.to_owned(),
@@ -72,6 +73,18 @@ fn words(text: &str) -> Vec<&str> {
         words.push(&rest[..start + length]);
         rest = &rest[start + length + 1..];
     }
+}
+
+/// Makes one word of each `KEY = VALUE`.
+fn with_whole_settings(words: &[&str]) -> Vec<String> {
+    let mut joined: Vec<String> = Vec::new();
+    for word in words {
+        match joined.last_mut() {
+            Some(last) if *word == "=" || last.ends_with(" =") => *last += &format!(" {word}"),
+            _ => joined.push((*word).to_owned()),
+        }
+    }
+    joined
 }
 
 /// Returns whether a word is one of a language or a number, to which no code host gives a meaning.
@@ -134,5 +147,13 @@ mod tests {
         `@team` `<img` `src=x>` `#12` `GH-12` `1234567` `:smile`: `www.example.com` `[a](b`) `*a*` `_b_` `$x$` `&lt`; `\`
         ``"Fix `a` for @ann"`` and (`a b`) ``` open `` ``` ``a`b`` `  ` `\u{202e}`
         "#);
+    }
+
+    #[test]
+    fn setting_is_one_code_span() {
+        assert_eq!(
+            prose("allowed by the commit: reindex = \"the shop\" (ask @ada)"),
+            "allowed by the commit: `reindex = \"the shop\"` (ask `@ada`)"
+        );
     }
 }

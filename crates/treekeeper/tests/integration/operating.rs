@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::support::documents::documents;
 use crate::support::page_files::patched;
 use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_each_section, play_section, set_up_from};
 use crate::support::server::Server;
@@ -70,6 +71,16 @@ fn diff_of_a_page_applies_only_where_its_context_is_unique() {
     );
     for diff in ["-  n = 1\n+  n = 2\n", "-  n = 3\n", "/a\n"] {
         assert!(patched(file, diff).is_err(), "{diff}");
+    }
+}
+
+#[test]
+fn no_command_of_the_manual_edits_a_file_in_place() {
+    for (name, text) in documents() {
+        for command in text.lines().filter(|line| line.starts_with("$ ")) {
+            let is_edit = ["perl -", "sed -i", "<<"].iter().any(|it| command.contains(it));
+            assert!(!is_edit, "{name}: show a diff or the file instead of {command}");
+        }
     }
 }
 

@@ -20,7 +20,9 @@ pub struct Replica {
     candidate: Option<i64>,
     /// The ACL version of the election's znode at which that session could last write it.
     writable_at: i32,
-    /// Whether that session has a candidate, but may no longer write.
+    /// Whether that session has created a candidate.
+    has_znode: bool,
+    /// Whether that session has a candidate, but may no longer write or list the election.
     is_demoted: bool,
 }
 
@@ -50,13 +52,18 @@ impl Replica {
             // The session is new, so another daemon may have led meanwhile. Drop the cached heal history.
             self.heals = None;
             self.writable_at = 0;
+            self.has_znode = false;
             self.is_demoted = false;
         }
 
-        let mut names = client.children(LEADER_PATH).await?;
+        // A candidate that cannot see the election would keep all later ones waiting.
+        let listed = client.children(LEADER_PATH).await;
+        self.is_demoted |= self.has_znode && listed.as_ref().is_err_and(C::is_denied);
+        let mut names = listed?;
         if election::role(&names, client.id()).is_none() {
             let path = format!("{LEADER_PATH}/{}", election::candidate(client.id()));
             create_below_own(client, &path, data, Mode::EphemeralSequential).await?;
+            self.has_znode = true;
             names = client.children(LEADER_PATH).await?;
         }
 
@@ -130,7 +137,7 @@ impl Replica {
         })
     }
 
-    /// Returns whether a session leads, although it may no longer write.
+    /// Returns whether a session has a candidate, although it may no longer lead.
     pub fn is_demoted(&self, session: i64) -> bool {
         self.is_candidate(session) && self.is_demoted
     }

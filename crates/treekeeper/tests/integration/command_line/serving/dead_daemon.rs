@@ -5,7 +5,7 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::fixture::Fixture;
+use crate::support::fixture::{Fixture, digest};
 use crate::support::other_client::{self, OtherClient};
 use crate::support::requests::request;
 
@@ -111,20 +111,45 @@ fn daemon_leaves_the_election_only_while_it_is_locked_out() {
     assert_eq!(candidates().len(), 1);
 }
 
-#[test]
-fn leader_that_may_only_read_leaves_the_election() {
+/// Returns a cluster whose leader is logged in as `reader`, and a client that may change ACLs.
+fn with_leader() -> (Fixture, OtherClient) {
     let mut fixture = Fixture::for_daemon();
+    fixture.treekeeper = fixture
+        .treekeeper
+        .with_environment("LOGIN", "reader:secret")
+        .with_environment("TREEKEEPER_AUTH_DIGEST", "{ env = 'LOGIN' }");
     fixture.start_daemon(&["--poll", "1s"]);
     fixture.wait_for_commit(&fixture.commit_value("first"));
     let owner = OtherClient::with(other_client::with_digest(fixture.connect(), "owner:secret"));
-    let set_acl = |acl: &[Acl]| {
-        other_client::wait(owner.client().set_acl("/treekeeper/leader", acl, -1)).unwrap();
-    };
+    (fixture, owner)
+}
 
-    set_acl(&[
+fn set_election_acl(owner: &OtherClient, acl: &[Acl]) {
+    other_client::wait(owner.client().set_acl("/treekeeper/leader", acl, -1)).expect("the ACL can be set");
+}
+
+#[test]
+fn leader_that_may_not_list_the_election_leaves_it() {
+    let (fixture, owner) = with_leader();
+
+    set_election_acl(&owner, &[Acl::new(Permissions::ALL, "auth", "")]);
+
+    wait("the daemon to leave", || {
+        owner.children("/treekeeper/leader").is_empty()
+    });
+    set_election_acl(&owner, &Acl::open());
+    fixture.wait_for_commit(&fixture.commit_value("second"));
+}
+
+#[test]
+fn leader_that_may_only_read_leaves_the_election() {
+    let (fixture, owner) = with_leader();
+
+    let acl = [
         Acl::new(Permissions::ALL, "auth", ""),
-        Acl::new(Permissions::READ, "world", "anyone"),
-    ]);
+        Acl::new(Permissions::READ, "digest", &digest("reader")),
+    ];
+    set_election_acl(&owner, &acl);
 
     wait("the daemon to leave", || {
         owner.children("/treekeeper/leader").is_empty()
@@ -134,6 +159,6 @@ fn leader_that_may_only_read_leaves_the_election() {
         let remote = fixture.run(&format!("status --server http://{}", fixture.address()));
         remote.stdout.contains("no daemon is running")
     });
-    set_acl(&Acl::open());
+    set_election_acl(&owner, &Acl::open());
     fixture.wait_for_commit(&fixture.commit_value("second"));
 }

@@ -132,8 +132,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             Line::Hint(phrase!(
                 "`treekeeper sync --revision {}` deploys that commit; to let hosts deploy it with the \
                  current tree, use `treekeeper resume {} --force`",
-                wanted,
-                wanted
+                wanted.to_string(),
+                wanted.to_string()
             )),
         ],
         Ending::Paused => vec![Line::Note(PAUSED.into())],

@@ -38,7 +38,7 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
         Ok(version) => version,
     };
     if let Some(fault) = cluster.state.fault() {
-        return phrase!("Broken: {}.", fault.failed_read());
+        return phrase!("Broken: {}.", Phrase::quotation(&fault.failed_read()));
     }
 
     let state = cluster.state.state();

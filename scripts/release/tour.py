@@ -179,6 +179,13 @@ def daemon(lab: Lab) -> Iterator[str]:
     def ask(method: str, path: str, body: str = "") -> tuple[int, str]:
         return request(address, method, path, made["token"], body)
 
+    def call(method: str, path: str, body: str = "") -> Iterator[str]:
+        status, text = ask(method, f"/api/v1/{path}", body)
+        yield f"route {method} /api/v1/{path}: {status}"
+        # What else a running daemon has to report depends on timing; its schemas list those fields.
+        top = (field for field in fields.of_value(json.loads(text)) if field.count(".") == 1 and "[" not in field)
+        yield from (f"json of {method} /api/v1/{path}: {field.split()[0]} present" for field in top)
+
     def counts(metric: str) -> None:
         wait(metric, lambda: metric in ask("GET", "/metrics")[1])
 
@@ -190,9 +197,17 @@ def daemon(lab: Lab) -> Iterator[str]:
     counts("treekeeper_propagation_seconds")
     counts("treekeeper_notifications_total")
     wait("the daemon to compare the tree", lambda: '"in-sync"' in ask("GET", "/api/v1/status")[1])
+
+    # A plan names a backup only while there is drift, so the heal must wait until that plan has been read.
+    lab.output("pause")
     client.set("/db", b"{}")
+    wait("the plan to show the drift", lambda: '"/db"' in ask("GET", "/api/v1/plan")[1])
+    yield from call("GET", "plan")
+    lab.output("resume")
+    wait("the daemon to heal the tree", lambda: client.get("/db")[0] != b"{}")
     counts("treekeeper_heals_total")
-    wait("the daemon to heal the tree", lambda: '"in-sync"' in ask("GET", "/api/v1/status")[1])
+    wait("the daemon to see the healed tree", lambda: '"in-sync"' in ask("GET", "/api/v1/status")[1])
+
     for path, methods in json.loads(ask("GET", "/api/v1/openapi.json")[1])["paths"].items():
         yield from (f"route {method.upper()} {path}: described" for method in methods)
     for path in [*PAGES.split(), *(f"/orders/{form}" for form in FORMS.split())]:
@@ -200,15 +215,12 @@ def daemon(lab: Lab) -> Iterator[str]:
     for path in ("/hooks/git", "/login", "/logout"):
         if ask("POST", path)[0] not in (404, 405):
             yield f"route POST {path}: answers"
-    calls = [("GET", path, "") for path in READS.split()] + [("POST", "stop", "{}"), ("POST", "resume", "{}")]
-    for method, path, body in calls:
-        status, text = ask(method, f"/api/v1/{path}", body)
-        yield f"route {method} /api/v1/{path}: {status}"
-        # What else a running daemon has to report depends on timing; its schemas list those fields.
-        top = (field for field in fields.of_value(json.loads(text)) if field.count(".") == 1 and "[" not in field)
-        yield from (f"json of {method} /api/v1/{path}: {field.split()[0]} present" for field in top)
+    for path in READS.split():
+        yield from call("GET", path)
+    for path in ("stop", "resume"):
+        yield from call("POST", path, "{}")
     lab.commit("/shop\n/shop\n")
-    counts("treekeeper_blocked")
+    counts("treekeeper_blocked{")
     yield from metrics("serve", ask("GET", "/metrics")[1])
 
 

@@ -45,6 +45,18 @@ impl<'a> Commands<'a> {
         }
     }
 
+    /// Returns the layer that gets the files, relative to the named directory; empty unless it lies below that.
+    pub fn layer(&self) -> PathBuf {
+        let Ok(named) = self.directory.canonicalize() else {
+            return PathBuf::new();
+        };
+        let absolute = self.absolute();
+        absolute
+            .strip_prefix(named)
+            .map(Path::to_owned)
+            .unwrap_or_default()
+    }
+
     /// Returns the commands up to the first sync, with the options that no configuration supplies.
     pub fn to_first_sync(
         &self,

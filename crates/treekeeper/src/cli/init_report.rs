@@ -1,5 +1,7 @@
 //! The report of `init`: the subtrees that it adopted or left out, and the commands to run next.
 
+use std::path::PathBuf;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::authoring::init::ClusterScan;
@@ -13,6 +15,9 @@ use super::init_commands::Commands;
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct InitReply {
     directory: String,
+    /// The prefix of the files' names in the text, which does not show `directory`.
+    #[serde(skip)]
+    layer: PathBuf,
     /// The subtrees that the repository manages.
     roots: Vec<RootReply>,
     /// Runtime state, and other subtrees that are left alone.
@@ -130,6 +135,7 @@ impl InitReply {
 
         InitReply {
             directory: commands.files_directory().to_string_lossy().into_owned(),
+            layer: commands.layer(),
             // `places` has the file or directory of each subtree, or an empty string if it has no files.
             roots: roots
                 .iter()
@@ -179,7 +185,7 @@ impl InitReply {
                 root.path.clone(),
                 format!(
                     "{} ({}, {})",
-                    root.from,
+                    self.layer.join(&root.from).display(),
                     root.layout,
                     counted(root.znodes, "znode")
                 ),

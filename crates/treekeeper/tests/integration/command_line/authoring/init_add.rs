@@ -214,7 +214,8 @@ fn init_add_writes_new_files_to_the_last_layer() {
     );
     let output = run(&fixture, "init --path base --path prod --add /db").expect(0);
     assert!(
-        output.stdout.contains("--path base --path prod\n"),
+        output.stdout.contains("  /db  prod/znodes/db.yaml (")
+            && output.stdout.contains("--path base --path prod\n"),
         "{}",
         output.stdout
     );

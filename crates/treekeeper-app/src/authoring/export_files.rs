@@ -11,9 +11,9 @@ use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printab
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
-use super::worktree::candidates;
+use super::worktree::configured_layers;
 use crate::files::file_error::FileError;
-use crate::git::SETTINGS_FILE;
+use crate::git::{SETTINGS_FILE, is_tree_file, top_of_clone};
 use crate::problem::Problem;
 
 /// Writes the files into a new or empty directory. A subtree of one znode becomes one file.
@@ -133,16 +133,27 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
     Ok(mount)
 }
 
-/// Returns a warning if the working directory, which gets a new mount, is none of the `configured` layers.
-pub fn unread_mount_warning(configured: &str) -> Option<String> {
-    let here = Path::new(".").canonicalize().ok()?;
-    let (layers, _) = candidates(configured, &here);
-    if configured == "." || layers.contains(&here) {
+/// Returns a warning if `file` is a repository file or a tree file in a clone, but in none of the cluster's `layers`.
+pub fn unread_file_warning(file: &Path, layers: &str) -> Option<String> {
+    let name = file.file_name()?.to_string_lossy();
+    let is_read_in_a_layer = name == SETTINGS_FILE || is_tree_file(name.as_bytes());
+    if layers == "." || !is_read_in_a_layer {
+        return None;
+    }
+
+    let absolute = file.canonicalize().ok()?;
+    let directory = absolute.parent()?;
+    let top = top_of_clone(directory)?;
+    if configured_layers(layers, top)
+        .iter()
+        .any(|layer| layer == directory)
+    {
         return None;
     }
     Some(format!(
-        "this cluster reads only {}, so a sync ignores the {SETTINGS_FILE} in this directory",
-        printable(configured).replace(':', ", ")
+        "this cluster reads only {}, so a sync ignores {}",
+        printable(layers).replace(':', ", "),
+        printable(&absolute.strip_prefix(top).ok()?.to_string_lossy())
     ))
 }
 

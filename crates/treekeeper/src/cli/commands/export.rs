@@ -16,7 +16,8 @@ use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
 use treekeeper_app::git::SETTINGS_FILE;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
-use treekeeper_app::zk::SessionOptions;
+use treekeeper_app::settings::Settings;
+use treekeeper_app::zk::{self, SessionOptions};
 use treekeeper_core::adoption::{Skipped, unsearched_files};
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
@@ -149,13 +150,20 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
 }
 
 /// Reads the subtree whose data are exported, and warns of its ACLs, decrypted data and applications' state.
-fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<Subtree, Problem> {
-    let (subtree, acls, survey) = block_on(on_session(connection, async |session| {
+///
+/// Also returns the cluster's layers: the configured ones, or else those of its last sync.
+fn read(
+    settings: &Settings,
+    connection: &SessionOptions,
+    path: &ZnodePath,
+) -> Result<(Subtree, String), Problem> {
+    let (subtree, acls, survey, synced_layers) = block_on(on_session(connection, async |session| {
         let subtree = Subtree::read(session, path).await?;
         let acls = subtree.acl_exceptions(session).await?;
         // A client that may not list the root still gets the evidence of the subtree itself.
         let survey = recognized_applications(session, path).await.unwrap_or_default();
-        Ok((subtree, acls, survey))
+        let synced_layers = zk::synced_layers(session).await?;
+        Ok((subtree, acls, survey, synced_layers))
     }))?;
     if let Some(differences) = acls.differences() {
         say::warning(&hints::text(&phrase!(
@@ -164,7 +172,7 @@ fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<
             path.as_str()
         )));
     }
-    let notes = subtree.application_notes(survey, rules);
+    let notes = subtree.application_notes(survey, &settings.rules());
     warn_of_state(&notes.state);
     for warning in &notes.ignored_writes {
         say::warning(warning);
@@ -177,7 +185,13 @@ fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<
             "the export contains the decrypted data of {named}: do not commit the export"
         ));
     }
-    Ok(subtree)
+
+    let configured = settings.meaning().path;
+    let layers = match synced_layers {
+        Some(layers) if configured == "." => layers,
+        _ => configured,
+    };
+    Ok((subtree, layers))
 }
 
 /// Warns of the exported znodes that `init` would leave to applications.
@@ -223,7 +237,7 @@ fn export_files(
     };
 
     let rules = settings.rules();
-    let subtree = read(&connection, &path, &rules)?;
+    let (subtree, layers) = read(&settings, &connection, &path)?;
     let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &rules);
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
@@ -231,7 +245,7 @@ fn export_files(
         match &mount {
             Some(mount) => {
                 files::write_mounted(&exported.files, directory, mount)?;
-                if let Some(warning) = files::unread_mount_warning(&settings.meaning().path) {
+                if let Some(warning) = files::unread_file_warning(Path::new(SETTINGS_FILE), &layers) {
                     say::warning(&warning);
                 }
             }
@@ -293,7 +307,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?;
     let path = znode_path(&options.path)?;
     let rules = settings.rules();
-    let subtree = read(&connection, &path, &rules)?;
+    let (subtree, layers) = read(&settings, &connection, &path)?;
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),
@@ -319,10 +333,13 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     if is_written && !(global.json && options.output.is_none()) {
         write(options.output.as_deref(), text)?;
     }
+    let output = if is_written { options.output.as_ref() } else { None };
+    if let Some(warning) = output.and_then(|file| files::unread_file_warning(file, &layers)) {
+        say::warning(&warning);
+    }
 
     // Find the written files that contain secrets, including the value files beside the tree file.
     let beside = print_options.values.as_deref().unwrap_or_default();
-    let output = if is_written { options.output.as_ref() } else { None };
     let secret_files =
         output.map(|file| export_secrets::of_tree_file(&exported, &path, file, beside, &rules));
     let shown = (is_written && output.is_none()).then_some(text);

@@ -567,6 +567,29 @@ fn printed_sync_reads_all_layers_of_the_cluster() {
 }
 
 #[test]
+fn export_warns_of_a_file_outside_the_recorded_layers() {
+    let fixture = Fixture::new();
+    fixture.commit("layers", &[("base/a.zk", "/a\n"), ("prod/b.zk", "/b\n")]);
+    fixture.said(&["sync", "--path", "base", "--path", "prod"]);
+    fill(&fixture, &[("/db", "{}")]);
+    let outside = tempfile::tempdir().unwrap();
+
+    for (arguments, ignored) in [
+        ("--layout files --mount /db db", Some("treekeeper.toml")),
+        ("/db --output db.zk", Some("db.zk")),
+        ("/db --output base/db.zk", None),
+        ("/db --output db.txt", None),
+        (&format!("/db --output {}/db.zk", outside.path().display()), None),
+    ] {
+        let said = run(&fixture, &format!("export {arguments}")).expect(0).stderr;
+        let warning = said.lines().find(|line| line.contains("reads only"));
+        let expected = ignored
+            .map(|file| format!("warning: this cluster reads only base, prod, so a sync ignores {file}"));
+        assert_eq!(warning, expected.as_deref(), "{arguments}");
+    }
+}
+
+#[test]
 fn export_warns_of_a_mount_outside_the_layers() {
     let fixture = Fixture::new();
     fixture.configure("git.path = ['base', 'prod']");

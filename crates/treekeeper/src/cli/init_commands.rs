@@ -81,6 +81,12 @@ impl<'a> Commands<'a> {
             commands.push(sync + &layers);
             return commands;
         }
+        // The clone as the URL would deploy a commit that the remote lacks.
+        if let Some((remote, url)) = remote_of(&top) {
+            commands.push(format!("{git} push {} HEAD", word(Path::new(&remote))));
+            commands.push(format!("{sync} --url {url}{layers}"));
+            return commands;
+        }
 
         let decision = cluster.map(|cluster| decide_without_fetch(&top, settings, cluster, Access::Write));
         let is_in_clone = std::env::current_dir().is_ok_and(|here| top_of_clone(&here) == Some(&top));
@@ -95,11 +101,9 @@ impl<'a> Commands<'a> {
     /// Returns the last section of the generated README.
     pub fn readme_steps(&self, settings: &Settings, synced_layers: Option<&str>) -> String {
         let top = self.top();
-        let clone = top_of_clone(&top).and_then(|top| UserClone::open(top).ok());
-        let remote = clone.and_then(|clone| clone.url_of(clone.remote_of(None)?).ok());
-        let (commit, url) = match (self.configured_url(settings), remote) {
+        let (commit, url) = match (self.configured_url(settings), remote_of(&top)) {
             (Some(url), _) if push_target(&top, url).is_some() => ("Commit and push it.", String::new()),
-            (None, Some(remote)) => ("Commit and push it.", format!(" --url {}", public_url(&remote))),
+            (None, Some((_, url))) => ("Commit and push it.", format!(" --url {url}")),
             _ => ("Commit it.", String::new()),
         };
         let layers = self.layer_options(settings, synced_layers);
@@ -242,6 +246,13 @@ fn push_target(top: &Path, url: &str) -> Option<String> {
         return None;
     }
     Some(public_url(url))
+}
+
+/// Returns the name of the clone's remote, and its URL as a shell word.
+fn remote_of(top: &Path) -> Option<(String, String)> {
+    let clone = UserClone::open(top_of_clone(top)?).ok()?;
+    let remote = clone.remote_of(None)?;
+    Some((remote.to_owned(), public_url(&clone.url_of(remote).ok()?)))
 }
 
 /// Returns a URL as a shell word, without the token that an HTTP address can hold before its host or in its query.

@@ -365,7 +365,9 @@ fn commands_that_init_prints_and_writes_work_as_they_stand() {
 
         assert!(laptop.fixture.tree("/example").contains("Hi"), "{before}");
         let printed = laptop.run("cat commands");
-        assert_eq!(printed.contains("--url"), before == with_remote, "{printed}");
+        for step in ["--url", " push origin HEAD\n", "/shared --path zk"] {
+            assert_eq!(printed.contains(step), before == with_remote, "{printed}");
+        }
     }
 }
 

@@ -267,12 +267,13 @@ fn recovered_cluster_and_held_commit_are_amber() {
     commit(&fixture, "Add a till", "/app\n  workers = 0\n/till\n");
 
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
-    let overview = page_with(&address, "/clusters/prod-1/", "the service has recovered");
+    // While the daemon starts, a page can have either text without the other.
+    let mut overview = String::new();
+    wait("the recovery with an amber badge", || {
+        overview = page_with(&address, "/clusters/prod-1/", "the service has recovered");
+        overview.contains("class=\"tag wait\" data-live=\"status\">failed<")
+    });
     assert!(!overview.contains("class=\"now bad\""), "{overview}");
-    assert!(
-        overview.contains("class=\"tag wait\" data-live=\"status\">failed<"),
-        "{overview}"
-    );
     assert!(overview.contains("Automatic rollback to <b>Eight"), "{overview}");
     assert!(overview.find("<dt>cause").unwrap() < overview.find("<dt>failed").unwrap());
 

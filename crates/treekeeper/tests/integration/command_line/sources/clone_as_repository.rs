@@ -253,7 +253,11 @@ fn unusable_clone_gets_one_note() {
             "git clone -q {options} file://$ORIGIN {name}; cd {name}; {change}; tk plan; tk status > ../status"
         ));
         let (note, rest) = text.split_once('\n').unwrap();
-        assert_eq!(rest, format!("{elsewhere}\n{note}"));
+        let (refusal, note_of_status) = rest.rsplit_once('\n').unwrap();
+        assert_eq!(refusal, elsewhere);
+        // Curl's error has the milliseconds that the attempt took.
+        let without_digits = |text: &str| text.replace(char::is_numeric, "");
+        assert_eq!(without_digits(note_of_status), without_digits(note));
         assert!(laptop.run("tail -1 status").ends_with("[0]"));
         note.to_owned()
     };

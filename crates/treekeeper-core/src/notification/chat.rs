@@ -6,7 +6,7 @@ use treekeeper_model::{NAMED_MAX, Revision, listed, phrase};
 
 use super::news::{automatic_stop, overwritten};
 use super::{Event, News, Part};
-use crate::status::ClusterStatus;
+use crate::status::{ClusterStatus, Kind};
 
 /// The events that can end the story of a failure.
 const OF_INCIDENT: [Event; 5] = [
@@ -17,13 +17,13 @@ const OF_INCIDENT: [Event; 5] = [
     Event::Synced,
 ];
 
-/// Returns the messages for a chat that has selected `events`. `withdraw` removes the early message about the failure
+/// Returns the messages for a chat that has selected `events`. `withdraw` removes the early message about an event
 /// of a commit from the outbox, and returns whether it was still waiting.
 pub(super) fn messages(
     news: &[(News, Part)],
     events: &BTreeSet<Event>,
     status: &ClusterStatus,
-    mut withdraw: impl FnMut(Option<&str>) -> bool,
+    mut withdraw: impl FnMut(Event, Option<&str>) -> bool,
 ) -> Vec<(News, Part)> {
     let rollback_of = |failure: &News| {
         let mut rollbacks = news.iter().filter(|(_, part)| *part == Part::AutomaticRollback);
@@ -43,12 +43,15 @@ pub(super) fn messages(
         let is_told = match part {
             Part::Stop => {
                 if automatic_stop(status).is_some() {
-                    withdraw(news.commit.as_deref());
+                    withdraw(Event::DeploymentFailed, news.commit.as_deref());
+                }
+                if is_told_by_stop(news, Part::HostFailure, status) {
+                    withdraw(Event::HostFailed, news.commit.as_deref());
                 }
                 false
             }
             Part::Failure { is_repeat } => {
-                let is_told = !withdraw(news.commit.as_deref()) && *is_repeat;
+                let is_told = !withdraw(Event::DeploymentFailed, news.commit.as_deref()) && *is_repeat;
                 if !is_told && rollback_of(news) {
                     message.text += &overwritten(status, news.commit.as_deref());
                     joined.push(&news.commit);
@@ -57,9 +60,21 @@ pub(super) fn messages(
             }
             Part::AutomaticRollback => joined.contains(&&news.commit),
             Part::Return => events.contains(&Event::RolledBack) || !joined.is_empty(),
-            Part::EarlyFailure | Part::HostFailure | Part::ManualRollback | Part::Alone => false,
+            Part::EarlyFailure
+            | Part::HostFailure
+            | Part::EarlyHostFailure
+            | Part::ManualRollback
+            | Part::Alone => false,
         };
-        if !is_told {
+        if is_told {
+            continue;
+        }
+
+        let may_be_told_by_stop =
+            *part == Part::HostFailure && events.contains(&Event::Stopped) && !status.has(Kind::Stopped);
+        if may_be_told_by_stop {
+            messages.push((message, Part::EarlyHostFailure));
+        } else {
             messages.push((message, *part));
         }
     }

@@ -89,6 +89,8 @@ enum Part {
     Stop,
     /// Errors of hosts.
     HostFailure,
+    /// The same in a chat that may still get the stop: an agent reports its error before it raises ALL STOP.
+    EarlyHostFailure,
     /// A failure whose stop or rollback has not finished. Only chats get it.
     EarlyFailure,
     /// A failure whose response has finished.

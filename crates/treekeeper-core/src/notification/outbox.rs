@@ -20,6 +20,8 @@ const MESSAGES_MAX: usize = 200;
 
 /// How long a failure waits for its rollback. With the lookup of its subjects, it is sent within ten seconds.
 const HOLD: SignedDuration = SignedDuration::from_secs(8);
+/// How long the error of a host waits for the stop that its agent may raise next.
+const HOST_HOLD: SignedDuration = SignedDuration::from_secs(2);
 
 /// A recipient of notifications.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,7 @@ pub struct Message {
     /// When the event was observed; RFC 3339.
     pub at: String,
     pub content: Content,
-    /// Until when a failure waits for its rollback.
+    /// Until when a failure waits for its rollback or stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_until: Option<Timestamp>,
 }
@@ -61,6 +63,14 @@ impl Message {
         left.filter(|left| *left <= HOLD)
             .and_then(|left| left.try_into().ok())
             .unwrap_or_default()
+    }
+
+    /// Returns the message's event, if it has one and is for this sink.
+    fn news_for(&self, sink: &str) -> Option<&News> {
+        match &self.content {
+            Content::News(news) if self.to == sink => Some(news),
+            _ => None,
+        }
     }
 }
 
@@ -147,7 +157,8 @@ impl Outbox {
                     }
                 }
                 Subscription::Chat(events) => {
-                    let withdraw = |commit: Option<&str>| self.withdraw(&sink.name, commit, now);
+                    let withdraw =
+                        |event, commit: Option<&str>| self.withdraw(&sink.name, event, commit, now);
                     for (news, part) in chat::messages(&news, events, report, withdraw) {
                         self.add_news(&sink.name, news, part, nonce, now);
                     }
@@ -177,19 +188,35 @@ impl Outbox {
     }
 
     fn add_news(&mut self, to: &str, news: News, part: Part, nonce: &str, now: Timestamp) {
+        let held_until = match part {
+            Part::EarlyFailure => Some(now + HOLD),
+            Part::EarlyHostFailure => Some(now + HOST_HOLD),
+            _ => None,
+        };
+        // No message may overtake the error of a host.
+        if held_until.is_none() {
+            for message in &mut self.messages {
+                if message
+                    .news_for(to)
+                    .is_some_and(|it| it.event == Event::HostFailed)
+                {
+                    message.held_until = None;
+                }
+            }
+        }
+
         let event = format!("{}-{nonce}", news.event.into_str());
         self.messages.push(Message {
-            held_until: (part == Part::EarlyFailure).then(|| now + HOLD),
+            held_until,
             ..self.message(to, &event, now, Content::News(news))
         });
     }
 
-    /// Removes the failure of a commit that waits for its rollback, and returns whether there was one.
-    fn withdraw(&mut self, to: &str, commit: Option<&str>, now: Timestamp) -> bool {
+    /// Removes the messages about an event of a commit that are still held, and returns whether there was one.
+    fn withdraw(&mut self, to: &str, event: Event, commit: Option<&str>, now: Timestamp) -> bool {
+        let is_wanted = |news: &News| news.event == event && news.commit.as_deref() == commit;
         let is_waiting = |message: &mut Message| {
-            message.to == to
-                && !message.hold(now).is_zero()
-                && matches!(&message.content, Content::News(news) if news.commit.as_deref() == commit)
+            message.news_for(to).is_some_and(is_wanted) && !message.hold(now).is_zero()
         };
         self.messages.extract_if(.., is_waiting).count() > 0
     }

@@ -1,6 +1,8 @@
 //! Tests of which notifications are sent when, as lines of text.
 
-use treekeeper_model::cluster::{ClusterReading, Host, HostsNode};
+use treekeeper_model::cluster::{
+    ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
+};
 use treekeeper_model::{ClusterVersion, DataVersion, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
@@ -34,6 +36,35 @@ fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
         hosts,
         ..ClusterReading::never_synced()
     };
+    polled(cluster, version.unwrap_or_default())
+}
+
+/// A cluster that the host `a` has stopped, because `NEW` failed there.
+fn stopped_by_host(hosts: Vec<Host>) -> StatusInputs {
+    let stop = StopNote {
+        reason: Some("disk full".to_owned()),
+        by: "a".to_owned(),
+        at: now().to_string(),
+        replaced: Some(format!("\"{NEW}\"")),
+        hosts_data_version: None,
+        is_failure: true,
+    };
+    let state = ClusterState {
+        commit: Revision::parse(NEW),
+        stop: Some(stop),
+        ..ClusterState::initial(LockStyle::Zktools, "ops", &now().to_string())
+    };
+    let cluster = ClusterReading {
+        hosts_node: Some(HostsNode::new(br#"{"version": null}"#, DataVersion(1))),
+        hosts,
+        state: treekeeper_model::Observed::Known(StateNode::Present(Box::new(state), DataVersion(0))),
+        ..ClusterReading::never_synced()
+    };
+    polled(cluster, NEW)
+}
+
+/// The cluster without drift, after a poll has found this commit.
+fn polled(cluster: ClusterReading, commit: &str) -> StatusInputs {
     let reading = ReadingWithDrift::of(
         ReadingWithRecords::without_records(cluster),
         Drift::Known(Counts::default()),
@@ -43,7 +74,7 @@ fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
         cluster: Some((reading, now())),
         ..StatusInputs::default()
     };
-    poll(&mut known, version.unwrap_or_default(), Outcome::InSync);
+    poll(&mut known, commit, Outcome::InSync);
     known
 }
 
@@ -91,6 +122,13 @@ fn people() -> Sink {
     Sink {
         name: "people".to_owned(),
         interest: Subscription::Events(Event::VARIANTS.iter().copied().collect()),
+    }
+}
+
+fn chat(name: &str, events: &[Event]) -> Sink {
+    Sink {
+        name: name.to_owned(),
+        interest: Subscription::Chat(events.iter().copied().collect()),
     }
 }
 
@@ -154,6 +192,48 @@ fn each_event_is_sent_once_when_it_begins() {
     ");
     state = with_hosts(Some(NEW), vec![host("a", NEW, None), host("b", NEW, None)]);
     insta::assert_snapshot!(said(&state), @"7-converged: All 2 hosts are at feed1234feed.");
+}
+
+#[test]
+fn stop_replaces_the_waiting_error_of_a_host_if_it_has_that_error() {
+    let sink = chat("chat", &[Event::HostFailed, Event::Stopped]);
+    for (other_error, is_kept) in [("disk full", false), ("no route", true)] {
+        let hosts = vec![
+            host("a", OLD, Some("disk full")),
+            host("b", OLD, Some(other_error)),
+        ];
+        let mut outbox = Outbox::default();
+        let failing = ClusterStatus::of(&with_hosts(Some(NEW), hosts.clone()));
+        outbox.observe(&failing, now(), "x", std::slice::from_ref(&sink));
+
+        let said = said(&mut outbox, &sink, &stopped_by_host(hosts));
+        assert!(said.contains("2-stopped: ALL STOP, by a"), "{said}");
+        assert_eq!(said.contains("1-host-failed"), is_kept, "{said}");
+    }
+}
+
+#[test]
+fn error_of_a_host_waits_for_a_stop_until_another_message_follows() {
+    let sinks = [
+        chat("all", Event::VARIANTS),
+        chat("errors", &[Event::HostFailed]),
+        people(),
+    ];
+    let mut outbox = Outbox::default();
+    let mut holds_after = |state: &StatusInputs| {
+        outbox.observe(&ClusterStatus::of(state), now(), "x", &sinks);
+        sinks.each_ref().map(|sink| {
+            let error = outbox
+                .waiting(&sink.name)
+                .find(|it| it.id.contains("host-failed"));
+            error.unwrap().hold(now()).as_secs()
+        })
+    };
+
+    let mut state = with_hosts(Some(NEW), vec![host("a", OLD, Some("disk full"))]);
+    assert_eq!(holds_after(&state), [2, 0, 0]);
+    state.is_stalled = true;
+    assert_eq!(holds_after(&state), [0, 0, 0]);
 }
 
 #[test]

@@ -281,7 +281,12 @@ fn standby_forwards_actions_to_the_leader() {
     waiting::wait("orders to be forgotten", || {
         fixture.session().children("/treekeeper/requests").is_empty()
     });
-    assert_snapshot!(leader.said(&[&first, &second]), @r#"
+    // The poll that follows the rollback may already have reported the pin.
+    let said = leader.said(&[&first, &second]);
+    let actions = said
+        .lines()
+        .filter(|line| !line.starts_with("COMMIT is not deployed: the cluster is pinned"));
+    assert_snapshot!(Vec::from_iter(actions).join("\n"), @r#"
     The tree is in sync.
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").

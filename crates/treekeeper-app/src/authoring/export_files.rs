@@ -13,7 +13,7 @@ use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
 use super::worktree::configured_layers;
 use crate::files::file_error::FileError;
-use crate::git::{SETTINGS_FILE, is_tree_file, top_of_clone};
+use crate::git::{SETTINGS_FILE, is_layer_file, top_of_clone};
 use crate::problem::Problem;
 
 /// Writes the files into a new or empty directory. A subtree of one znode becomes one file.
@@ -136,8 +136,7 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
 /// Returns a warning if `file` is a repository file or a tree file in a clone, but in none of the cluster's `layers`.
 pub fn unread_file_warning(file: &Path, layers: &str) -> Option<String> {
     let name = file.file_name()?.to_string_lossy();
-    let is_read_in_a_layer = name == SETTINGS_FILE || is_tree_file(name.as_bytes());
-    if layers == "." || !is_read_in_a_layer {
+    if layers == "." || !is_layer_file(name.as_bytes()) {
         return None;
     }
 

@@ -58,7 +58,7 @@ pub fn check_is_new(directory: &Path) -> Result<(), Problem> {
         entries => entries.map_err(|error| FileError::reading(directory, error))?,
     };
     let mut names = entries.flatten().map(|entry| entry.file_name());
-    match names.find(|name| name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes())) {
+    match names.find(|name| git::is_layer_file(name.as_encoded_bytes())) {
         Some(name) => {
             let file = printable(&directory.join(name).to_string_lossy()).into_owned();
             Err(Problem::error(format!(

@@ -135,7 +135,7 @@ impl<'a> DeployedFiles<'a> {
     /// Returns whether a sync would read the file at this absolute path, which need not exist.
     pub(super) fn contains(&self, file: &Path) -> bool {
         let name = file.file_name().unwrap_or_default();
-        let is_tree = name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes());
+        let is_tree = git::is_layer_file(name.as_encoded_bytes());
         let is_in_layer = self.layers.iter().any(|layer| file.parent() == Some(layer));
         (is_tree && is_in_layer) || self.named.iter().any(|named| file.starts_with(named))
     }

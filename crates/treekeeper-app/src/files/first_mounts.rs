@@ -14,7 +14,7 @@ pub fn suggest(failure: &mut Failure, files: &[String]) {
     // The user has then named the wrong directory, which the usual hint says.
     let is_ours_below = |file: &String| {
         let name = file.rsplit_once('/').unwrap_or_default().1;
-        name == SETTINGS_FILE || git::is_tree_file(name.as_bytes())
+        git::is_layer_file(name.as_bytes())
     };
     if files.iter().any(is_ours_below) {
         return;

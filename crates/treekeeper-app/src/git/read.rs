@@ -51,9 +51,7 @@ impl Mirror {
     /// Returns the directories of a commit that have tree files or a repository file, except the configured ones.
     pub fn other_tree_directories(&self, revision: &Revision) -> Vec<String> {
         let names = self.file_names(revision);
-        let files = names
-            .iter()
-            .filter(|name| is_tree_file(name.as_bytes()) || is_settings_file(name.as_bytes()));
+        let files = names.iter().filter(|name| is_layer_file(name.as_bytes()));
         let mut directories: BTreeSet<&str> = files
             .map(|file| file.rsplit_once('/').map_or(".", |(directory, _)| directory))
             .collect();
@@ -186,8 +184,7 @@ impl Mirror {
     /// Selects the tree files, with their names, and checks the limits.
     fn tree_files(&self, entries: Vec<Entry>, limits: &ReadLimits) -> Result<Vec<Entry>, GitError> {
         let mut files = Vec::new();
-        let is_wanted = |name: &[u8]| is_tree_file(name) || is_settings_file(name);
-        for entry in entries.into_iter().filter(|entry| is_wanted(&entry.name)) {
+        for entry in entries.into_iter().filter(|entry| is_layer_file(&entry.name)) {
             let path = || self.path_of(&entry.name);
             if entry.kind != EntryKind::File {
                 return Err(GitError::NotAFile {
@@ -241,6 +238,11 @@ pub fn is_settings_file(name: &[u8]) -> bool {
 /// Returns whether a file of this name is a tree file.
 pub(crate) fn is_tree_file(name: &[u8]) -> bool {
     name.ends_with(b".zk") || name.ends_with(b".zkx")
+}
+
+/// Returns whether a file of this name is a tree file or a repository file, which are read without a mount.
+pub(crate) fn is_layer_file(name: &[u8]) -> bool {
+    is_tree_file(name) || is_settings_file(name)
 }
 
 /// Returns whether a name differs from a tree file's name only in letter case: such a file is not read.

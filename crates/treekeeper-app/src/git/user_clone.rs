@@ -6,7 +6,7 @@ use std::process::Command;
 
 use treekeeper_model::Revision;
 
-use super::read::{is_settings_file, is_tree_file};
+use super::read::is_layer_file;
 use super::worktree::{WorktreeError, git, run};
 
 /// A clone with a working tree, which git is willing to read.
@@ -89,7 +89,7 @@ impl UserClone {
         let mut directories = BTreeSet::new();
         for file in self.names(&["ls-files", "-z"]) {
             let (directory, name) = file.rsplit_once('/').unwrap_or((".", &file));
-            if is_tree_file(name.as_bytes()) || is_settings_file(name.as_bytes()) {
+            if is_layer_file(name.as_bytes()) {
                 directories.insert(directory.to_owned());
             }
         }

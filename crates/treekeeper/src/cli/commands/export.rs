@@ -156,6 +156,7 @@ fn read(
     settings: &Settings,
     connection: &SessionOptions,
     path: &ZnodePath,
+    rules: &Rules,
 ) -> Result<(Subtree, String), Problem> {
     let (subtree, acls, survey, synced_layers) = block_on(on_session(connection, async |session| {
         let subtree = Subtree::read(session, path).await?;
@@ -172,7 +173,7 @@ fn read(
             path.as_str()
         )));
     }
-    let notes = subtree.application_notes(survey, &settings.rules());
+    let notes = subtree.application_notes(survey, rules);
     warn_of_state(&notes.state);
     for warning in &notes.ignored_writes {
         say::warning(warning);
@@ -237,7 +238,7 @@ fn export_files(
     };
 
     let rules = settings.rules();
-    let (subtree, layers) = read(&settings, &connection, &path)?;
+    let (subtree, layers) = read(&settings, &connection, &path, &rules)?;
     let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &rules);
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
@@ -307,7 +308,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?;
     let path = znode_path(&options.path)?;
     let rules = settings.rules();
-    let (subtree, layers) = read(&settings, &connection, &path)?;
+    let (subtree, layers) = read(&settings, &connection, &path, &rules)?;
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),

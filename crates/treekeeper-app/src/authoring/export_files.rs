@@ -133,7 +133,7 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
     Ok(mount)
 }
 
-/// Returns a warning if `file` is a repository file or a tree file in a clone, but in none of the cluster's `layers`.
+/// Returns a warning if `file` is a repository file or a tree file in none of the cluster's `layers`.
 pub fn unread_file_warning(file: &Path, layers: &str) -> Option<String> {
     let name = file.file_name()?.to_string_lossy();
     if layers == "." || !is_layer_file(name.as_bytes()) {
@@ -142,7 +142,12 @@ pub fn unread_file_warning(file: &Path, layers: &str) -> Option<String> {
 
     let absolute = file.canonicalize().ok()?;
     let directory = absolute.parent()?;
-    let top = top_of_clone(directory)?;
+    let top = match top_of_clone(directory) {
+        Some(top) => top,
+        None if name == SETTINGS_FILE => directory,
+        // A tree file outside any clone is only a copy.
+        None => return None,
+    };
     if configured_layers(layers, top)
         .iter()
         .any(|layer| layer == directory)

@@ -595,8 +595,13 @@ fn export_warns_of_a_mount_outside_the_layers() {
     fixture.configure("git.path = ['base', 'prod']");
     fixture.commit("layers", &[("base/a.zk", "/a\n"), ("prod/b.zk", "/b\n")]);
     fill(&fixture, &[("/db/host", "a")]);
-    for (directory, is_ignored) in [(".", true), ("prod", false)] {
-        let here = fixture.repository.path().join(directory);
+    let clone = fixture.repository.path();
+    let outside = tempfile::tempdir().unwrap();
+    for (here, is_ignored) in [
+        (clone.to_owned(), true),
+        (clone.join("prod"), false),
+        (outside.path().to_owned(), true),
+    ] {
         let arguments = ["export", "--layout", "files", "--mount", "/db", "db"];
         let said = fixture.treekeeper.run_in(&here, &arguments).expect(0).stderr;
         assert_eq!(said.contains("reads only base, prod"), is_ignored, "{said}");

@@ -256,8 +256,11 @@ fn unusable_clone_gets_one_note() {
         let (refusal, note_of_status) = rest.rsplit_once('\n').unwrap();
         assert_eq!(refusal, elsewhere);
         // Curl's error has the milliseconds that the attempt took.
-        let without_digits = |text: &str| text.replace(char::is_numeric, "");
-        assert_eq!(without_digits(note_of_status), without_digits(note));
+        let without_duration = |text: &str| match text.split_once(" ms:") {
+            Some((start, end)) => start.trim_end_matches(char::is_numeric).to_owned() + end,
+            None => text.to_owned(),
+        };
+        assert_eq!(without_duration(note_of_status), without_duration(note));
         assert!(laptop.run("tail -1 status").ends_with("[0]"));
         note.to_owned()
     };

@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 9, "0.1.0 to 0.9.0 are recorded");
+        assert!(releases.len() >= 10, "0.1.0 to 0.10.0 are recorded");
         releases
     }
 
@@ -63,6 +63,11 @@ impl Release {
     /// Returns the releases that record which roots have other clients' znodes.
     pub fn with_shared_roots() -> impl Iterator<Item = Release> {
         Release::with_pauses_by_author().filter(|release| release.version != "0.8.0")
+    }
+
+    /// Returns the releases whose history tells an automatic rollback from an operator's.
+    pub fn with_automatic_rollbacks() -> impl Iterator<Item = Release> {
+        Release::with_shared_roots().filter(|release| release.version != "0.9.0")
     }
 
     pub fn path(&self, name: &str) -> String {

@@ -4,6 +4,7 @@
 
 use serde_json::{Value, json};
 use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
+use treekeeper_model::history::{Entry, HISTORY_PATH};
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::stored::{Cluster, FIRST, SECOND};
@@ -433,5 +434,17 @@ fn repair_spares_other_clients_znodes_in_a_stored_shared_root() {
 
         cluster.json(0, &["sync", "--repair", "--take-over", "/config/fax"]);
         assert_eq!(cluster.session.children("/config/fax"), ["port"]);
+    }
+}
+
+#[test]
+fn stored_automatic_rollback_is_still_known_as_automatic() {
+    for release in Release::with_automatic_rollbacks() {
+        let cluster = Cluster::restore(&release, "failed.json");
+        assert_eq!(cluster.history()[0], json!([FIRST, "rollback"]));
+
+        let newest = cluster.session.children(HISTORY_PATH).pop().unwrap();
+        let stored = cluster.session.text(&format!("{HISTORY_PATH}/{newest}"));
+        assert!(Entry::read(stored.as_bytes()).unwrap().automatic);
     }
 }

@@ -3,7 +3,6 @@
 import os
 import re
 import shlex
-import socket
 import subprocess
 import tempfile
 import time
@@ -120,9 +119,6 @@ class Lab:
             raise RuntimeError(f"`{line}` exited with {ended.returncode}:\n{ended.stderr}")
         return ended.stdout
 
-    def has(self, command: str) -> bool:
-        return self.run(f"{command} --help").returncode == 0
-
     def start(self, line: str) -> tuple[subprocess.Popen[bytes], Path]:
         """Starts a command that is killed when the lab closes, and returns it with the file that takes its output."""
         descriptor, name = tempfile.mkstemp(dir=self.home, suffix=".log")
@@ -177,8 +173,3 @@ def wait(what: str, is_done: Callable[[], bool]) -> None:
         if time.monotonic() > deadline:
             raise TimeoutError(f"waited {TIME_MAX} s for {what}")
         time.sleep(0.02)
-
-
-def free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"

@@ -21,31 +21,11 @@ OTHER_LOGIN = "standby:standby-word"
 
 def write(program: Path, record: Path) -> None:
     (record / "znodes").mkdir()
-    since_0_3_0 = (backups, failed, promoted, acls, encrypted)
-    since_0_4_0 = (owed, hardened, stored_stop)
-    since_0_5_0 = (moved, skipped, remembered)
-    since_0_6_0 = (remembered_stop,)
-    since_0_7_0 = (holding, reasons)
-    since_0_8_0 = (authors,)
-    since_0_9_0 = (shared_root,)
-    first = (synced, half_applied, stopped, pinned, paused, services)
-    later = (*since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0, *since_0_8_0, *since_0_9_0)
-    for scene in (*first, *later):
+    states = (synced, half_applied, stopped, pinned, paused, reasons, authors, moved, shared_root)
+    safeguards = (backups, failed, promoted, acls, encrypted, hardened, owed, skipped, stored_stop)
+    processes = (services, remembered, remembered_stop, holding)
+    for scene in (*states, *safeguards, *processes):
         with open_lab(program) as lab:
-            if scene in since_0_3_0 and not lab.has("promote"):
-                continue
-            if scene in since_0_4_0 and not lab.has("reject"):
-                continue
-            if scene in since_0_5_0 and "--allow-reindex" not in lab.output("sync --help"):
-                continue
-            if scene in since_0_6_0 and not lab.has("collections"):
-                continue
-            if scene in since_0_7_0 and lab.run("help states").returncode != 0:
-                continue
-            if scene in since_0_8_0 and "--add" not in lab.output("init --help"):
-                continue
-            if scene in since_0_9_0 and "--base" not in lab.output("plan --help"):
-                continue
             lab.output("sync")
             lab.commit(SECOND)
             scene(lab, record)
@@ -113,8 +93,6 @@ def paused(lab: Lab, record: Path) -> None:
 
 def services(lab: Lab, record: Path) -> None:
     """A daemon has deployed the second commit and could not say so; an agent runs it; healing is paused below /db."""
-    if not lab.has("serve"):
-        return
     made = json.loads(lab.output("token new ops --role operator --json"))
     (record / "tokens").write_text(made["line"] + "\n")
     (record / "tokens.bearer").write_text(made["token"] + "\n")

@@ -17,6 +17,5 @@ mod java_properties;
 mod literals;
 mod other_clients;
 mod recording;
-mod releases;
 mod supply;
 mod support_works;

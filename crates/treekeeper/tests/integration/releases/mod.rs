@@ -1,4 +1,4 @@
-//! Compatibility with every release: its data still open. `external/releases.rs` checks its interface.
+//! Compatibility with every release: its data still open.
 //!
 //! `scripts/add-release` writes the record of a release into `tests/releases`, and a record never changes.
 //! docs/reference/upgrading.md states the promise.

@@ -28,7 +28,7 @@ pub struct ReadingWithRecords {
     pub contenders: Vec<Contender>,
     pub records: Records,
     pub follow_ups: FollowUps,
-    /// The stored ledger, brought up to date with `cluster`; `None` if the cluster is not watched.
+    /// The stored ledger, brought up to date with `cluster`; `None` if no verdict applies.
     pub verdicts: Option<Observed<Arc<Ledger>>>,
 }
 
@@ -96,7 +96,7 @@ impl ReadingWithRecords {
         }
     }
 
-    /// Returns the verdicts, if the cluster is watched and they are known.
+    /// Returns the verdicts, if any apply and they are known.
     pub fn known_verdicts(&self) -> Option<&Arc<Ledger>> {
         self.verdicts.as_ref()?.known().ok()
     }
@@ -133,9 +133,9 @@ impl ReadingWithRecords {
     }
 
     /// Brings the verdict up to date with the hosts, for a command that cannot rely on a running health watch.
-    pub fn judge_hosts(&mut self, hosts: &HostRules, watch: &WatchRules, now: Timestamp) {
+    pub fn judge_hosts(&mut self, hosts: &HostRules, watch: Option<WatchRules>, now: Timestamp) {
         if let Some(Observed::Known(ledger)) = &mut self.verdicts {
-            Arc::make_mut(ledger).observe(&self.cluster, hosts, watch, now);
+            Arc::make_mut(ledger).observe(&self.cluster, hosts, &watch.unwrap_or_default(), now);
         }
     }
 
@@ -144,7 +144,7 @@ impl ReadingWithRecords {
         let ledger = match &self.verdicts {
             Some(Observed::Known(ledger)) => Arc::clone(ledger),
             Some(Observed::Unreadable { fault, .. }) => return fault.clone().into(),
-            // A cluster without a health watch has no verdicts, so its ledger only names the commit.
+            // Without verdicts, the ledger only names the commit.
             None => Arc::new(Ledger {
                 current: self.cluster.current(),
                 ..Ledger::default()

@@ -5,22 +5,21 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Service;
-use treekeeper_core::controller::store::follow_ups;
+use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::watch::Watch;
+use treekeeper_core::observation::DaemonPresence;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up, summary};
 use treekeeper_model::code::Code;
-use treekeeper_model::{ClusterVersion, Phrase, Revision};
-use treekeeper_sync::gate::HostConvergence;
-use treekeeper_sync::operation::{Depth, Failure, Timestamp};
+use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision};
+use treekeeper_sync::operation::Failure;
 
 use crate::engine::Connection;
 use crate::problem::{Kind, Problem};
 use crate::runtime::Tokio;
-use crate::zk;
 
 /// How often the cluster or the daemon is read.
 const POLL: Duration = Duration::from_millis(250);
@@ -44,8 +43,10 @@ pub struct Wait {
 pub(crate) struct DeploymentState {
     /// `None` if the cluster has another commit.
     pub hosts: Option<HostsState>,
-    /// `None` if the cluster is not watched.
+    /// `None` if no verdict applies.
     pub verdict: Option<Verdict>,
+    /// Whether the verdict waits for work that neither this process nor a daemon does.
+    pub is_unattended: bool,
     /// The verdict of a commit that was rolled back, until the cluster has recovered from it.
     pub rechecked: Option<Verdict>,
     pub is_stopped: bool,
@@ -68,24 +69,8 @@ impl Wait {
             };
             let connection = connection.insert(usable);
 
-            // Without a health watch there is no verdict, so the wait ends when the hosts have converged.
             let Some(watch) = Watch::of(service, cancel) else {
-                // Another machine's configuration may have required a reload for the commit.
-                if let Some(due) = follow_ups::read(connection.session(), None).await?.due(None) {
-                    return Err(Problem::error(due));
-                }
-                let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;
-                let hosts = HostsState::from(&HostConvergence::of(
-                    &cluster,
-                    &service.rules().hosts,
-                    Timestamp::now(),
-                ));
-                return Ok(Some(DeploymentState {
-                    hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
-                    rechecked: None,
-                    verdict: None,
-                    is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
-                }));
+                return self.stored_state(service, connection).await.map(Some);
             };
 
             let watched = Box::pin(watch.step(connection)).await?;
@@ -101,6 +86,7 @@ impl Wait {
             Ok(Some(DeploymentState {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
+                is_unattended: false,
                 rechecked,
                 is_stopped: watched.is_stopped,
             }))
@@ -112,6 +98,36 @@ impl Wait {
             connection.close().await;
         }
         ended
+    }
+
+    /// Reads the state of the deployment for a configuration that cannot check its health. Other machines may have
+    /// stored a verdict, or required a reload.
+    async fn stored_state(
+        &self,
+        service: &impl Service,
+        connection: &Connection,
+    ) -> Result<DeploymentState, Problem> {
+        let observation = status::observe(connection.session(), &service.rules()).await?;
+        let ledger = observation.verdicts.as_ref().map(Observed::known).transpose()?;
+        let verdict = ledger.and_then(|ledger| ledger.verdict(&self.commit));
+
+        let has_daemon = observation.records.daemon == DaemonPresence::Running;
+        let is_open = |verdict: &Verdict| verdict.state == VerdictState::Watching && !verdict.is_settled();
+        if let Some(due) = observation.follow_ups.due(None)
+            && !verdict.is_some_and(Verdict::is_rejected)
+        {
+            return Err(Problem::error(due));
+        }
+
+        let cluster = &observation.cluster;
+        let is_current = cluster.current().as_ref() == Some(&self.commit);
+        Ok(DeploymentState {
+            hosts: is_current.then(|| HostsState::from(&observation.convergence)),
+            is_unattended: !has_daemon && verdict.is_some_and(|it| is_open(it) || it.is_responding()),
+            verdict: verdict.cloned(),
+            rechecked: None,
+            is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
+        })
     }
 
     /// Polls the state of the deployment until it is decided, the timeout passes or the wait is cancelled.
@@ -216,8 +232,16 @@ impl Wait {
         // commit.
         Some(match (&seen.verdict, &seen.hosts) {
             // The commit has failed, but the resulting stop or rollback is still pending.
-            (Some(verdict), _) if verdict.is_responding() => return None,
+            (Some(verdict), _) if verdict.is_responding() && !seen.is_unattended => return None,
             (Some(verdict), _) if verdict.is_rejected() => rejected(verdict),
+            _ if seen.is_unattended => failed(
+                Exit::Unknown,
+                Code::OUTCOME_UNKNOWN,
+                format!(
+                    "{commit:.12} has no verdict yet, and this configuration cannot give one; run `treekeeper \
+                     sync` on a configured machine"
+                ),
+            ),
             (_, Some(HostsState::Broken(why))) => {
                 failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
             }

@@ -33,6 +33,7 @@ impl Wait {
             was_seen |= hosts.is_some();
             last = status;
             Ok(was_seen.then(|| DeploymentState {
+                is_unattended: false,
                 hosts,
                 verdict,
                 rechecked,

@@ -54,6 +54,7 @@ impl Service for ClusterService {
             lock: self.lock,
             hosts: syncer.map(|it| it.policy.hosts.clone()).unwrap_or_default(),
             watch: check.map(|it| it.rules),
+            is_of_worktree: self.is_of_worktree,
             has_probe: check.is_some_and(|it| !it.is_of_hosts()),
             has_steps: syncer.is_some_and(|it| it.policy.follow_ups.are_any()),
             on_refusal: syncer.and_then(|it| it.on_refusal),

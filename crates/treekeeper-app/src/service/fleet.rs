@@ -473,8 +473,6 @@ async fn health(
         ..ServiceRules::default()
     };
     let mut observation = status::observe_with(session, &rules, records).await?;
-    if let Some(watch) = &rules.watch {
-        observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
-    }
+    observation.judge_hosts(&rules.hosts, rules.watch, Timestamp::now());
     Ok(observation.health(Timestamp::now()))
 }

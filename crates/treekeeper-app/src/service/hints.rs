@@ -1,7 +1,7 @@
 //! Collects the facts from which the next steps after a command follow: one plan, and the cluster's conditions.
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::controller::{Service, foresight, rollback};
+use treekeeper_core::controller::{foresight, rollback};
 use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
@@ -107,7 +107,7 @@ impl ClusterService {
         let mut repair = Some(SyncCommand::repair(deployed));
 
         // A comparison of the whole tree has met all gates except those of verdicts and of Solr's deleted files.
-        let has_other_gates = within.is_some() || plan.counts().delete > 0 || self.rules().watch.is_some();
+        let has_other_gates = within.is_some() || plan.counts().delete > 0 || comparison.has_verdicts;
         if has_other_gates || !comparison.blockers.is_empty() {
             let request = SyncRequest {
                 intent: Intent::Repair,
@@ -127,7 +127,7 @@ impl ClusterService {
     /// Adds the choice between git and the drift that a receipt shows.
     async fn add_drift_steps(&self, receipt: &mut Receipt, repair: Option<SyncCommand>, run: &mut Run<'_>) {
         // Without verdicts, no commit is known to have failed because of its tree.
-        let is_sound = self.rules().watch.is_none()
+        let is_sound = !receipt.has_verdicts
             || Box::pin(self.incident(run))
                 .await
                 .is_some_and(|status| status.failed_tree().is_none());

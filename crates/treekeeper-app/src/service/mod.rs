@@ -68,6 +68,7 @@ pub struct ClusterService {
     changes_max: usize,
     /// Whether the action also runs on other clusters, so that a resume succeeds if there is no stop.
     is_one_of_several: bool,
+    is_of_worktree: bool,
 }
 
 /// A cluster's membership in a fleet, and the source of the facts for the fleet's gates.
@@ -117,6 +118,7 @@ impl ClusterService {
             operator: Trigger::Command,
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
+            is_of_worktree: false,
             connection,
             actor,
         })
@@ -143,6 +145,7 @@ impl ClusterService {
             operator: Trigger::DaemonRequest,
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
+            is_of_worktree: false,
         }
     }
 
@@ -200,6 +203,7 @@ impl ClusterService {
     pub fn without_verdicts(self) -> ClusterService {
         ClusterService {
             health: Ok(None),
+            is_of_worktree: true,
             ..self
         }
     }

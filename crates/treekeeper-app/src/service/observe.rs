@@ -214,9 +214,7 @@ impl ClusterService {
         self.health()?;
         let rules = self.rules();
         let mut observation = status::observe(session, &rules).await?;
-        if let Some(watch) = &rules.watch {
-            observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
-        }
+        observation.judge_hosts(&rules.hosts, rules.watch, Timestamp::now());
         if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
             memory.compare(&mut observation.cluster);
         }

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger, sync_request};
 use treekeeper_core::controller::Service;
+use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{deploy, rollback};
 use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::history::{Commits, Deployment};
@@ -468,9 +470,13 @@ impl ClusterService {
     async fn drift(&self, within: Option<&ZnodePath>, run: &mut Run<'_>) -> Result<Receipt, Problem> {
         let syncer = self.syncer()?;
         let within = within.filter(|path| !path.is_root());
-        let deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
+        let session = run.connection.session();
+        let reads = try_join(status::deployed(session), records::read(session));
+        let (deployed, records) = unless(run.cancel, reads).await?;
+
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
         let mut receipt = self.operate(job, run).await;
+        receipt.has_verdicts = records.has_verdicts(&self.rules());
         if !receipt.is_overtaken {
             self.add_repair(&mut receipt, within, run).await;
         }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use treekeeper_core::controller::Service as _;
-use treekeeper_core::controller::store::ledger;
+use treekeeper_core::controller::store::{ledger, records};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions};
 use treekeeper_model::ClusterVersion;
@@ -28,13 +28,11 @@ impl ClusterService {
         };
 
         let rules = self.rules();
-        if rules.watch.is_none() {
-            return Err(refused(
-                "this configuration has no health check, so no failure is stored",
-            ));
+        let session = run.connection.session();
+        if !records::read(session).await?.has_verdicts(&rules) {
+            return Err(refused("the cluster stores no failure"));
         }
 
-        let session = run.connection.session();
         let (mut stored, cluster) = ledger::read(session).await?;
         if stored.stage.is_some() {
             return Err(refused(
@@ -43,9 +41,8 @@ impl ClusterService {
         }
 
         // Without a daemon, nobody may have recorded a host's failure yet.
-        if let Some(watch) = &rules.watch {
-            stored.note_failed_hosts(&cluster, &rules.hosts, watch, Timestamp::now());
-        }
+        let watch = rules.watch.unwrap_or_default();
+        stored.note_failed_hosts(&cluster, &rules.hosts, &watch, Timestamp::now());
         let id = body.commit.to_ascii_lowercase();
         let known = stored
             .verdicts

@@ -233,8 +233,7 @@ fn clear(
         evidence,
         &mut clearance.gates,
     )?);
-    // Verdicts apply only to a cluster with a health watch.
-    if rules.watch.is_some() {
+    if records.has_verdicts(rules) {
         verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
         if request.mode == Mode::Apply {
             writes.push(Write::StoreLedger {
@@ -334,6 +333,14 @@ impl Clearance {
             held: HeldDrift::default(),
             overrides: request.overrides.clone(),
         }
+    }
+}
+
+impl Records {
+    /// Returns whether verdicts apply: the configuration gives them, or the cluster stores some.
+    pub fn has_verdicts(&self, rules: &ServiceRules) -> bool {
+        let is_stored = matches!(self.ledger.known(), Ok(Some(_)));
+        !rules.is_of_worktree && (rules.watch.is_some() || is_stored)
     }
 }
 

@@ -13,8 +13,10 @@ pub struct ServiceRules {
     pub actor: String,
     pub lock: LockStyle,
     pub hosts: HostRules,
-    /// `None` if deployments are not watched.
+    /// `None` if this configuration does not watch deployments. The verdicts that others have stored still count.
     pub watch: Option<WatchRules>,
+    /// Whether the files are a working tree, to which no verdict applies.
+    pub is_of_worktree: bool,
     /// Whether a check runs a program or requests a URL; otherwise only the hosts decide.
     pub has_probe: bool,
     /// Whether any reloads or required commands can follow a write.

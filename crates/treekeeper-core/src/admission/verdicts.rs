@@ -19,13 +19,6 @@ pub(super) fn check_recorded_stage(
 ) -> Result<Option<Write>, Problem> {
     // The plan of a working tree has the stage's configuration, but not its gates.
     let knows_stage = rules.stage.is_some() || (rules.is_in_stage && request.mode != Mode::Apply);
-    // The job that plans a pull request rarely has the cluster's health check.
-    if *trigger == Trigger::PullRequest
-        && rules.watch.is_none()
-        && let Ok(Some(ledger)) = records.ledger.known()
-    {
-        withhold_undone(ledger, gates);
-    }
     if knows_stage || *trigger == Trigger::PullRequest {
         return Ok(None);
     }
@@ -67,7 +60,7 @@ pub(super) fn check_recorded_stage(
     Ok(None)
 }
 
-/// Adds the gates of a watched cluster's verdicts.
+/// Adds the gates of the cluster's verdicts.
 pub(super) fn add_gates(
     request: &SyncRequest,
     trigger: &Trigger,

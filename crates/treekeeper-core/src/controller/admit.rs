@@ -18,6 +18,7 @@ use super::{fleet_stop, turn};
 use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
+use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{Facts, Ledger};
 
@@ -26,6 +27,8 @@ pub(super) struct Admitted {
     pub clearance: Clearance,
     /// The facts of the fleet with the claims on turns, if they were read.
     pub facts: Option<Arc<Facts>>,
+    /// The cluster's records, on which the decision rests.
+    pub records: Records,
 }
 
 /// One admission, with the state that outlasts a lost session.
@@ -75,21 +78,18 @@ pub(super) async fn admit<S: Service>(
         stopped.ok()?.inspect(|_| runtime.cancel(&git))
     };
     let (stopped, surveyed) = join(stop, survey(service, request, trigger, &git)).await;
-    if let Some(clearance) = stopped {
-        return Ok(Admitted {
-            clearance,
-            facts: None,
-        });
+    if let Some(admitted) = stopped {
+        return Ok(admitted);
     }
     let (facts, resolved) = surveyed?;
     admitting.facts = facts.map(Arc::new);
     admitting.resolved = resolved;
 
     let settled = async {
-        let clearance = admitting.settle(run).await;
+        let admitted = admitting.settle(run).await;
         // A daemon must be elected again after it has lost its session.
-        if clearance.is_ok() || run.connection.is_usable() || trigger.is_served() {
-            return clearance;
+        if admitted.is_ok() || run.connection.is_usable() || trigger.is_served() {
+            return admitted;
         }
 
         // An operation survives the loss of its session, and so does its admission.
@@ -97,10 +97,7 @@ pub(super) async fn admit<S: Service>(
         admitting.settle(run).await
     };
     let settled = service.runtime().until_cancelled(cancel, settled).await;
-    Ok(Admitted {
-        clearance: settled.ok_or_else(Failure::interrupted_before_writing)??,
-        facts: admitting.facts,
-    })
+    settled.ok_or_else(Failure::interrupted_before_writing)?
 }
 
 /// Reads the fleet and resolves the request's revision, as far as the decision needs them.
@@ -173,7 +170,7 @@ async fn stops<S: Service>(service: &S, cancel: &Cancel<S>) -> Facts {
 
 impl<S: Service> Admitting<'_, S> {
     /// Applies a stored stop, and returns the terms of the sync if a stop refuses it.
-    async fn stopped(&mut self, run: &mut Run<'_, S>) -> Result<Option<Clearance>, Problem> {
+    async fn stopped(&mut self, run: &mut Run<'_, S>) -> Result<Option<Admitted>, Problem> {
         self.facts = Some(Arc::new(stops(self.service, run.cancel).await));
         let mut evidence = self.read(run.connection.session()).await?;
         if let Some(write) = admission::stop_write(self.request, &evidence) {
@@ -182,11 +179,16 @@ impl<S: Service> Admitting<'_, S> {
         }
 
         let cluster = run.connection.session().read_cluster(Depth::Versions).await?;
-        Ok(admission::stopped(self.request, &evidence, &cluster))
+        let clearance = admission::stopped(self.request, &evidence, &cluster);
+        Ok(clearance.map(|clearance| Admitted {
+            clearance,
+            facts: None,
+            records: evidence.records,
+        }))
     }
 
     /// Decides again after each write, until none is left. Each kind of write is performed once.
-    async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
+    async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Admitted, Problem> {
         // A rollback must also work without the history.
         let history = match self.request.intent {
             Intent::Rollback => run.connection.session().history().await?,
@@ -218,7 +220,11 @@ impl<S: Service> Admitting<'_, S> {
                     let records = history.partial().into_iter().flatten();
                     clearance.gates.past_syncs = records.filter_map(PastSync::of).collect();
                 }
-                return Ok(clearance);
+                return Ok(Admitted {
+                    clearance,
+                    facts: self.facts.clone(),
+                    records: evidence.records,
+                });
             };
 
             performed.push(discriminant(&write));
@@ -233,7 +239,7 @@ impl<S: Service> Admitting<'_, S> {
 
         // A sync brings the ledger up to date by storing it, and a preview does that in memory.
         if self.request.mode != Mode::Apply
-            && rules.watch.is_some()
+            && records.has_verdicts(&rules)
             && let Ok(stored) = records.ledger.known()
         {
             let cluster = session.read_cluster(Depth::Permitted).await?;
@@ -287,8 +293,9 @@ impl<S: Service> Admitting<'_, S> {
                 let session = run.connection.session();
                 let stored = ledger::update_verdicts(self.service, session, |ledger, reading| {
                     // Record a host's failed deploy now, because this sync may lift the stop that reports it.
-                    if may_lift_stop && let Some(watch) = &rules.watch {
-                        ledger.note_failed_hosts(reading, &rules.hosts, watch, session.time());
+                    if may_lift_stop {
+                        let watch = rules.watch.unwrap_or_default();
+                        ledger.note_failed_hosts(reading, &rules.hosts, &watch, session.time());
                     }
                     if let Some(stage) = &rules.stage {
                         ledger.admit(stage, admitted.as_ref());

@@ -34,7 +34,11 @@ pub async fn sync<S: Service>(
     let rules = service.rules();
 
     // 1. Admission chooses the commit and its gates, applies a stored stop, and claims a turn.
-    let Admitted { clearance, facts } = Box::pin(admit(service, request, trigger, run)).await?;
+    let Admitted {
+        clearance,
+        facts,
+        records,
+    } = Box::pin(admit(service, request, trigger, run)).await?;
     let task = Task::Sync(request, &clearance);
     if request.intent == Intent::Rollback {
         let mut receipt = Box::pin(roll_back(service, request, &clearance, run)).await;
@@ -46,6 +50,7 @@ pub async fn sync<S: Service>(
 
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
     let mut receipt = Box::pin(service.drive(task, run)).await;
+    receipt.has_verdicts = records.has_verdicts(&rules);
     if let Some((former, branch)) = &receipt.branch_change {
         receipt.warnings.push(remedies::new_branch(former, branch));
     }
@@ -60,7 +65,7 @@ pub async fn sync<S: Service>(
     }
 
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
-    if clearance.overrides.force && rules.stage.is_none() && rules.watch.is_some() {
+    if clearance.overrides.force && rules.stage.is_none() && receipt.has_verdicts {
         finish_forced(service, &mut receipt, run).await;
     } else {
         let backlog = if trigger.is_poll() {

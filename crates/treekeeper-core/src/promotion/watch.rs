@@ -21,7 +21,7 @@ const REASON_MAX: usize = 320;
 const FAILED_SHARE: u64 = 5;
 
 /// The rules of a watch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WatchRules {
     /// The interval between checks.
     pub every: Duration,

@@ -61,11 +61,10 @@ pub async fn observe_with<C: ClusterClient>(
         contenders => contenders?,
     };
 
-    // Only a cluster with a health watch has verdicts. Its ledger is brought up to date in memory, and not
-    // stored.
+    // The ledger is brought up to date in memory, and not stored.
     let verdicts = match records.ledger.known() {
-        _ if rules.watch.is_none() => None,
         Err(fault) => Some(fault.clone().into()),
+        Ok(_) if !records.has_verdicts(rules) => None,
         Ok(stored) => {
             let mut ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
             ledger.note_follow_ups(&follow_ups);

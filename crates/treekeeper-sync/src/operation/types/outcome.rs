@@ -156,6 +156,8 @@ pub struct Receipt {
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.
     pub generation: Option<u64>,
+    /// Whether health verdicts apply to the cluster.
+    pub has_verdicts: bool,
     /// The highest generation that this machine had seen when the operation began.
     pub known_generation: u64,
     /// Whether other syncs have overtaken every attempt at a comparison, whose plan may therefore show their writes.

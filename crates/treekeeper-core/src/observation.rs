@@ -12,6 +12,7 @@ use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::lock_queue::Contender;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::rewind::Rewind;
+use treekeeper_model::safeguards::{RecordedSafeguard, SafeguardRecord, Safeguards};
 use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::HeldDrift;
@@ -39,6 +40,7 @@ pub struct Records {
     pub pauses: Observed<Pauses>,
     pub heals: Observed<StoredHeals>,
     pub rewind: Observed<Option<Rewind>>,
+    pub safeguards: Observed<Option<SafeguardRecord>>,
     /// The last write of the ledger and of the pauses, each if it is readable; 0 for an absent one.
     pub change_zxids: [Option<i64>; 2],
     /// A number that rises when a record is deleted, but not when one is created.
@@ -108,6 +110,7 @@ impl ReadingWithRecords {
             pauses,
             heals,
             rewind,
+            safeguards,
             change_zxids: _,
             deletions: _,
             daemon: _,
@@ -117,6 +120,7 @@ impl ReadingWithRecords {
         faults.extend(pauses.fault());
         faults.extend(heals.fault());
         faults.extend(rewind.fault());
+        faults.extend(safeguards.fault());
         faults.extend(self.cluster.rollout_faults());
         faults.dedup();
         faults
@@ -187,10 +191,27 @@ impl Records {
             pauses: Observed::Known(Pauses::default()),
             heals: Observed::Known(StoredHeals::default()),
             rewind: Observed::Known(None),
+            safeguards: Observed::Known(None),
             change_zxids: [None; 2],
             deletions: 0,
             daemon: DaemonPresence::None,
         }
+    }
+
+    /// Returns the recorded safeguards that a configuration lacks; none if the record is unreadable.
+    pub fn lacking(&self, configured: &Safeguards) -> Vec<RecordedSafeguard> {
+        match self.safeguards.known() {
+            Ok(Some(record)) => record.lacking(configured),
+            Ok(None) | Err(_) => Vec::new(),
+        }
+    }
+
+    /// Returns whether the record shows that no machine gives verdicts any more.
+    pub fn is_unwatched(&self) -> bool {
+        let (Ok(Some(record)), Ok(Some(ledger))) = (self.safeguards.known(), self.ledger.known()) else {
+            return false;
+        };
+        ledger.stage.is_none() && !record.safeguards.iter().any(|it| it.safeguard.gives_verdicts())
     }
 
     /// Returns the drift that a sync keeps because its healing is paused or contested, or may be.

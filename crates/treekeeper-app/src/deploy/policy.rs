@@ -10,6 +10,7 @@ use treekeeper_model::backup::BACKUP_BYTES_MAX;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
+use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{
     AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
 };
@@ -161,6 +162,12 @@ impl SyncPolicy {
             self.on_drift
         };
         request.overrides.on_drift.or(configured)
+    }
+
+    /// Returns the safeguard of the configured drift mode, if that is stricter than the default.
+    pub(super) fn drift_safeguard(&self) -> Option<Safeguard> {
+        let mode = self.on_drift?;
+        matches!(mode, OnDrift::Refuse | OnDrift::NeverOverwrite).then_some(Safeguard::OnDrift { mode })
     }
 
     /// Returns the requested overrides together with the configured ones.

@@ -82,6 +82,7 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
         znodes,
         parents,
         ownership: Ok(Ownership::default()),
+        lacking: Vec::new(),
     })
 }
 

@@ -1,6 +1,7 @@
 //! The syncer bundles the connection options, the policy and the actor of a cluster's operations.
 
 use treekeeper_core::promotion::OnFailure;
+use treekeeper_model::safeguards::Safeguards;
 use treekeeper_sync::operation::{Context, Hook, Operation, Outcome, Receipt};
 
 use super::hooks::HookEnvironment;
@@ -22,6 +23,7 @@ pub struct Syncer {
     /// The `[[after_sync]]` commands that are not required.
     pub optional_hooks: Vec<Hook>,
     pub solr: Option<Solr>,
+    pub safeguards: Safeguards,
     /// The configured response to a commit that a reload or a required command refuses.
     pub on_refusal: Option<OnFailure>,
     /// Whether a commit that passes here is promoted.
@@ -44,6 +46,14 @@ impl Syncer {
             context.sync_id = format!("{order}-{}", context.sync_id);
         }
         context
+    }
+
+    /// Returns the safeguards of the configuration, with the drift mode that a daemon's flag may have set.
+    pub fn safeguards(&self) -> Safeguards {
+        let mut safeguards = self.safeguards.clone();
+        safeguards.list.extend(self.policy.drift_safeguard());
+        safeguards.list.sort();
+        safeguards
     }
 
     /// Returns the job of an operation.

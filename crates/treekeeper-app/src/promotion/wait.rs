@@ -86,7 +86,7 @@ impl Wait {
             Ok(Some(DeploymentState {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
-                is_unattended: false,
+                is_unattended: watched.is_unattended,
                 rechecked,
                 is_stopped: watched.is_stopped,
             }))

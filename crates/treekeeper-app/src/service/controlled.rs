@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{ServiceRules, SyncRequest};
+use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
@@ -25,6 +26,7 @@ use treekeeper_sync::solr::CatchUp;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::deploy::follow_up::{Steps, run_optional};
+use crate::deploy::syncer::Syncer;
 use crate::deploy::{restore, sync};
 use crate::engine::{self, Connection, ConnectionOptions, Job, Updates};
 use crate::git::GitError;
@@ -56,7 +58,9 @@ impl Service for ClusterService {
             watch: check.map(|it| it.rules),
             is_of_worktree: self.is_of_worktree,
             has_probe: check.is_some_and(|it| !it.is_of_hosts()),
-            has_steps: syncer.is_some_and(|it| it.policy.follow_ups.are_any()),
+            safeguards: syncer.map(Syncer::safeguards).unwrap_or_default(),
+            has_steps: syncer
+                .is_some_and(|it| it.policy.follow_ups.are_any() || !it.optional_hooks.is_empty()),
             on_refusal: syncer.and_then(|it| it.on_refusal),
             is_in_stage: syncer.is_some_and(|it| it.is_in_stage),
             stage: self.stage(),
@@ -335,7 +339,7 @@ impl ClusterService {
         self.syncer.as_ref().ok()?.memory.as_ref()
     }
 
-    /// Reads a backup, and the ownership rules if it has a znode that may be shared as JSON.
+    /// Reads a backup, the safeguards to honor, and the ownership rules if it has a znode that may be shared as JSON.
     pub(super) async fn read_restore(
         &self,
         session: &Session,
@@ -343,6 +347,7 @@ impl ClusterService {
         paths: &[ZnodePath],
     ) -> Result<Restore, Problem> {
         let mut saved = restore::originals(session, number, paths).await?;
+        saved.lacking = records::read(session).await?.safeguards_to_honor(&self.rules());
         if saved
             .znodes
             .iter()

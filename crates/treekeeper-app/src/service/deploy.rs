@@ -6,7 +6,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::controller::operate::{self, Backlog};
+use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, deploy};
+use treekeeper_core::observation::Records;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::action::Step;
@@ -37,6 +39,15 @@ impl ClusterService {
         receipt
     }
 
+    /// Returns a comparison that respects the recorded ownership, so that every machine sees the same drift.
+    pub(super) fn honoring(&self, comparison: Job, records: &Records) -> Job {
+        let lacking = records.safeguards_to_honor(&self.rules());
+        Job {
+            operation: comparison.operation.honoring(&lacking),
+            ..comparison
+        }
+    }
+
     /// Runs a job alone. A generation that another process records meanwhile is no sign of a restore.
     pub(super) async fn run_job(&self, job: Job, run: &mut Run<'_>) -> Receipt {
         let known_generation = self.last_generation();
@@ -53,7 +64,7 @@ impl ClusterService {
     /// Fails if the settings cannot be used.
     pub async fn edit(
         &self,
-        job: Job,
+        mut job: Job,
         updates: &Updates,
         cancel: &CancellationToken,
     ) -> Result<Receipt, Problem> {
@@ -61,6 +72,10 @@ impl ClusterService {
             Ok(connection) => connection,
             Err(failure) => return Ok(engine::failed(failure)),
         };
+
+        if job.operation.is_comparison() {
+            job = self.honoring(job, &records::read(connection.session()).await?);
+        }
 
         let receipt = self
             .operate(

@@ -282,7 +282,10 @@ impl ClusterService {
         });
         let receipt = match prepared {
             Err(reason) => return Some((Drift::Unknown(reason), Vec::new())),
-            Ok(job) => self.operate(job, run).await,
+            Ok(job) => {
+                self.operate(self.honoring(job, &reading.observation.records), run)
+                    .await
+            }
         };
 
         let has_seen_later_sync = receipt.generation.is_some() && receipt.generation != generation(cluster);

@@ -475,7 +475,7 @@ impl ClusterService {
         let (deployed, records) = unless(run.cancel, reads).await?;
 
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
-        let mut receipt = self.operate(job, run).await;
+        let mut receipt = self.operate(self.honoring(job, &records), run).await;
         receipt.has_verdicts = records.has_verdicts(&self.rules());
         if !receipt.is_overtaken {
             self.add_repair(&mut receipt, within, run).await;

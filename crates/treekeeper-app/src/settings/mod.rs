@@ -11,6 +11,7 @@ pub mod fleet_settings;
 pub mod notify;
 pub mod oidc;
 pub mod principals;
+mod safeguards;
 pub mod serve;
 pub(super) mod solr;
 pub(super) mod stages;
@@ -24,6 +25,7 @@ use treekeeper_core::promotion::Stage;
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
+use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Layers, Ownership, printable};
 use treekeeper_sources::layer::{LayerLimits, Rules};
@@ -513,6 +515,11 @@ impl Settings {
         Ok(Syncer {
             optional_hooks: hooks::after_sync(&self.config.after_sync, |it| !it.required)?,
             solr: self.solr()?,
+            safeguards: Safeguards {
+                list: safeguards::of(&self.config),
+                actor: actor.clone(),
+                repository: None,
+            },
             on_refusal: self.config.health.as_ref().and_then(|keys| keys.on_failure),
             is_in_stage: self.stage.is_some(),
             hook_environment: self.hook_environment(),

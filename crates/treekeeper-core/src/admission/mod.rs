@@ -3,6 +3,7 @@
 //! [`decide`] reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
 //! that need the commit's files or the lock are in `gate`, and the operation checks the gates of this module with them.
 
+mod recorded;
 mod request;
 mod rules;
 mod target;
@@ -25,6 +26,7 @@ use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
 
+pub use recorded::{drops_safeguards, may_record};
 pub use request::{SyncRequest, Trigger, sync_request};
 pub use rules::ServiceRules;
 pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};
@@ -178,6 +180,7 @@ fn clear(
         clearance.gates.undoes = Some(failed.clone());
         clearance.gates.undone_syncs.clone_from(undone_syncs);
         clearance.gates.overwritten.clone_from(overwritten);
+        clearance.gates.lacking = records.safeguards_to_honor(rules);
         return Ok((clearance, writes));
     }
 
@@ -226,16 +229,11 @@ fn clear(
     }
     clearance.gates.closed = unreadable_pauses(request, trigger, evidence)?;
 
-    // The cluster's own ledger has its stage and its failed commits.
-    writes.extend(verdicts::check_recorded_stage(
-        request,
-        trigger,
-        evidence,
-        &mut clearance.gates,
-    )?);
+    // The cluster's own records have its stage, its safeguards and its failed commits.
+    writes.extend(recorded::check(request, trigger, evidence, &mut clearance.gates)?);
     if records.has_verdicts(rules) {
         verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
-        if request.mode == Mode::Apply {
+        if request.mode == Mode::Apply && clearance.gates.unguarded.is_none() {
             writes.push(Write::StoreLedger {
                 admitted: match target {
                     Some(SyncTarget { commit, wait }) => wait.is_none().then_some(commit),

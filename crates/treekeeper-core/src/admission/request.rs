@@ -63,6 +63,11 @@ pub enum Trigger {
 }
 
 impl SyncRequest {
+    /// Returns whether the cluster is to forget the stage and the safeguards that the configuration lacks.
+    pub fn drops_lacking(&self) -> bool {
+        self.overrides.outside_stages && self.overrides.adopt
+    }
+
     /// Returns whether the request names this commit by its id.
     pub fn names(&self, commit: &Revision) -> bool {
         self.revision.as_deref().is_some_and(|name| commit.has_id(name))

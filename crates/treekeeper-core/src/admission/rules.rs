@@ -2,6 +2,7 @@
 
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::safeguards::Safeguards;
 use treekeeper_sync::gate::HostRules;
 
 use crate::promotion::{OnFailure, StageRecord, WatchRules};
@@ -17,9 +18,10 @@ pub struct ServiceRules {
     pub watch: Option<WatchRules>,
     /// Whether the files are a working tree, to which no verdict applies.
     pub is_of_worktree: bool,
+    pub safeguards: Safeguards,
     /// Whether a check runs a program or requests a URL; otherwise only the hosts decide.
     pub has_probe: bool,
-    /// Whether any reloads or required commands can follow a write.
+    /// Whether any reloads or commands can follow a write.
     pub has_steps: bool,
     /// The configured response to a commit that a reload or a required command refuses.
     pub on_refusal: Option<OnFailure>,

@@ -1,64 +1,13 @@
-//! The gates that come from the cluster's own ledger: its recorded stage, and the commits that have failed in it.
+//! The gates that come from the cluster's own ledger: the commits that have failed in it.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Intent, Phrase, phrase, printable};
+use treekeeper_model::{Intent, Phrase, phrase};
 use treekeeper_sync::gate::{Admission, Withheld};
-use treekeeper_sync::operation::Mode;
 
 use super::request::{SyncRequest, Trigger};
-use super::{Clearance, Evidence, Write};
+use super::{Clearance, Evidence};
 use crate::problem::Problem;
 use crate::promotion::{Ledger, VerdictState};
-
-/// Prevents a configuration without stages from deploying to a cluster whose ledger records a stage, or may record one.
-pub(super) fn check_recorded_stage(
-    request: &SyncRequest,
-    trigger: &Trigger,
-    Evidence { rules, records, .. }: &Evidence,
-    gates: &mut Admission,
-) -> Result<Option<Write>, Problem> {
-    // The plan of a working tree has the stage's configuration, but not its gates.
-    let knows_stage = rules.stage.is_some() || (rules.is_in_stage && request.mode != Mode::Apply);
-    if knows_stage || *trigger == Trigger::PullRequest {
-        return Ok(None);
-    }
-
-    let ledger = match records.ledger.known() {
-        Ok(Some(ledger)) => ledger,
-        Ok(None) => return Ok(None),
-        // An unreadable ledger must not block a rollback, or a sync that explicitly bypasses the stages.
-        Err(_) if request.intent == Intent::Rollback || request.overrides.outside_stages => return Ok(None),
-        Err(fault) if fault.is_denied() => {
-            let why = format!("the cluster may belong to a stage: {fault}");
-            // `closed` refuses every new commit, with a reason and a remedy.
-            gates.closed = Some((why, LiftBlocker::OutsideStages));
-            return Ok(None);
-        }
-        Err(fault) => return Err(fault.into()),
-    };
-    let Some(stage) = &ledger.stage else {
-        return Ok(None);
-    };
-
-    // The configuration of the daemon that serves the cluster decides whether it has a stage.
-    let is_own_daemon = trigger.is_served() && rules.section.as_ref() == Some(&stage.cluster);
-    if is_own_daemon || (request.overrides.outside_stages && request.overrides.adopt) {
-        let writes = request.mode == Mode::Apply || matches!(trigger, Trigger::LeaderPoll(_));
-        return Ok(writes.then_some(Write::LeaveStage));
-    }
-
-    if request.intent == Intent::Rollback {
-        restrict_rollback_targets(ledger, gates);
-    } else if !request.overrides.outside_stages {
-        let stage = printable(&stage.name);
-        let why = format!(
-            "the cluster belongs to stage {stage}, but this configuration does not assign the cluster to \
-             that stage"
-        );
-        gates.closed = Some((why, LiftBlocker::OutsideStages));
-    }
-    Ok(None)
-}
 
 /// Adds the gates of the cluster's verdicts.
 pub(super) fn add_gates(
@@ -163,7 +112,7 @@ fn withhold_undone(ledger: &Ledger, gates: &mut Admission) {
 }
 
 /// Restricts the rollback of a cluster in a stage to commits that the cluster has deployed and not rejected.
-fn restrict_rollback_targets(ledger: &Ledger, gates: &mut Admission) {
+pub(super) fn restrict_rollback_targets(ledger: &Ledger, gates: &mut Admission) {
     let known = ledger.verdicts.iter().filter(|verdict| !verdict.is_rejected());
     gates.rollback_targets = Some(known.map(|verdict| verdict.commit.clone()).collect());
 }

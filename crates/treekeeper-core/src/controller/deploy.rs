@@ -13,8 +13,8 @@ use super::operate::{Backlog, finish, finish_forced, operate};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::store::{ledger, records, status};
-use super::turn;
 use super::watch::Watch;
+use super::{safeguards, turn};
 use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::problem::Problem;
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
@@ -45,10 +45,16 @@ pub async fn sync<S: Service>(
         receipt
             .warnings
             .extend(idle_rollback_warning(&receipt, &clearance.gates.history));
+        if matches!(receipt.outcome, Outcome::Applied | Outcome::Planned) {
+            receipt
+                .warnings
+                .extend(safeguards::unapplied(&records, &rules.safeguards));
+        }
         return Ok(receipt);
     }
 
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
+    // The cluster then records the safeguards of this configuration.
     let mut receipt = Box::pin(service.drive(task, run)).await;
     receipt.has_verdicts = records.has_verdicts(&rules);
     if let Some((former, branch)) = &receipt.branch_change {
@@ -64,11 +70,24 @@ pub async fn sync<S: Service>(
         receipt.warnings.push(remedies::pruning_under_pin(&pin.commit));
     }
 
+    let session = run.connection.session();
+    let recording = safeguards::record(
+        session,
+        request,
+        trigger,
+        (&records, &rules.safeguards),
+        &mut receipt,
+    );
+    service
+        .runtime()
+        .until_cancelled(run.cancel, Box::pin(recording))
+        .await;
+
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
     if clearance.overrides.force && rules.stage.is_none() && receipt.has_verdicts {
         finish_forced(service, &mut receipt, run).await;
     } else {
-        let backlog = if trigger.is_poll() {
+        let backlog = if trigger.is_poll() && rules.watch.is_some() {
             Backlog::LeftToWatcher
         } else {
             Backlog::Run

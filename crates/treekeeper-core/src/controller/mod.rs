@@ -17,6 +17,7 @@ mod promoter;
 pub mod restore;
 pub mod rollback;
 mod runtime;
+mod safeguards;
 mod service;
 pub mod signal;
 mod source;

@@ -52,11 +52,13 @@ pub struct Owed {
 #[serde(tag = "step", rename_all = "kebab-case")]
 pub enum FollowUpStep {
     Reload(Reload),
-    /// The required `[[after_sync]]` commands with exactly these globs. Their `run` can be corrected while the step is
-    /// pending.
+    /// The `[[after_sync]]` commands with exactly these globs. Their `run` can be corrected while the step is pending.
     Hook {
         globs: Vec<String>,
         paths: BTreeSet<ZnodePath>,
+        /// An optional command is owed only if the machine that wrote the znodes does not have it.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_optional: bool,
     },
 }
 
@@ -259,17 +261,34 @@ impl Attempt {
 }
 
 impl FollowUpStep {
-    /// Returns the step of a hook. Paths that do not fit into a record are replaced by their ancestors.
+    /// Returns the step of a required hook. Paths that do not fit into a record are replaced by their ancestors.
     pub fn hook(globs: Vec<String>, paths: BTreeSet<ZnodePath>) -> FollowUpStep {
-        let paths = bounded(paths);
-        FollowUpStep::Hook { globs, paths }
+        FollowUpStep::Hook {
+            globs,
+            paths: bounded(paths),
+            is_optional: false,
+        }
+    }
+
+    /// Like [`FollowUpStep::hook`], for an optional hook.
+    pub fn optional_hook(globs: Vec<String>, paths: BTreeSet<ZnodePath>) -> FollowUpStep {
+        FollowUpStep::Hook {
+            globs,
+            paths: bounded(paths),
+            is_optional: true,
+        }
     }
 
     /// Returns the name that identifies the step; safe to print.
     pub fn name(&self) -> String {
         let name = match self {
             FollowUpStep::Reload(reload) => format!("the reload for {}", reload.configset.as_str()),
-            FollowUpStep::Hook { globs, .. } => format!("the after_sync command for {}", globs.join(" ")),
+            FollowUpStep::Hook {
+                globs, is_optional, ..
+            } => {
+                let optional = if *is_optional { "optional " } else { "" };
+                format!("the {optional}after_sync command for {}", globs.join(" "))
+            }
         };
         printable(&name).into_owned()
     }

@@ -11,4 +11,5 @@ pub mod lock_queue;
 pub(super) mod observed;
 pub mod pauses;
 pub mod rewind;
+pub mod safeguards;
 pub mod skipped;

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{Intent, Phrase, RecordFault, Revision, Zxid, history, phrase};
 
 use super::undone::{Recurrence, UndoneChange};
@@ -48,6 +49,10 @@ pub struct Admission {
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.
     pub closed: Option<(String, LiftBlocker)>,
+    /// Why this configuration may not sync the cluster, with the remedy.
+    pub unguarded: Option<(String, LiftBlocker)>,
+    /// The recorded safeguards that this configuration lacks. The operation honors them as far as it can.
+    pub lacking: Vec<Safeguard>,
     /// For a preview: the author, the time and the reason of a stored stop that the sync would apply first.
     pub stored_stop: Option<String>,
     /// For a rollback: the readable entries of the history, oldest first.

@@ -124,7 +124,18 @@ impl Deployment<'_> {
             self.recurrences,
             digest,
         );
-        blockers.splice(..0, withheld.map(Blocker::Withheld));
+        // This is a blocker of its own, since its override must not hide that the commit has failed.
+        let unguarded = self
+            .options
+            .admission
+            .unguarded
+            .clone()
+            .map(|(why, lift)| Withheld {
+                commit: self.target.revision.clone(),
+                why: why.into(),
+                lift,
+            });
+        blockers.splice(..0, withheld.into_iter().chain(unguarded).map(Blocker::Withheld));
         if self.options.reverts.is_some() && blockers.is_empty() {
             blockers.extend(gate::replaced_before_heal(self.cluster, self.target).map(Blocker::Withheld));
         }

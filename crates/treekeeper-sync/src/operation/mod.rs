@@ -8,6 +8,7 @@ mod commit;
 mod evaluate;
 mod fetch;
 mod gates;
+mod honoring;
 mod lock;
 mod planning;
 mod preview;
@@ -25,6 +26,7 @@ mod types;
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
+use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{Intent, Layers, Redaction};
 use treekeeper_sources::layer::Rules;
 
@@ -77,6 +79,8 @@ pub struct Operation {
     assumes_indexes: bool,
     /// Why the configured Solr cannot be reloaded from this chroot; safe to print.
     solr_fault: Option<String>,
+    /// The cluster's reloads and commands that this machine cannot run.
+    left_steps: Vec<Safeguard>,
 }
 
 /// The kind of operation.
@@ -95,7 +99,8 @@ impl Operation {
         // An automatic rollback waits for no host; the first reading decides whether it lifts a stop.
         policy.overrides.force |= options.admission.undoes.is_some();
         options.rules.layers = Layers::of_path(&options.path);
-        Operation::new(Goal::Sync, options, context)
+        let lacking = options.admission.lacking.clone();
+        Operation::new(Goal::Sync, options, context).honoring(&lacking)
     }
 
     /// Returns an import, `set` or `ln` that has not begun.
@@ -105,7 +110,9 @@ impl Operation {
             policy: edit.policy.clone(),
             ..SyncOptions::default()
         };
-        Operation::new(Goal::Edit(Box::new(edit)), options, context)
+        let operation = Operation::new(Goal::Edit(Box::new(edit)), options, context);
+        let lacking = operation.restored().map(|restore| restore.lacking.clone());
+        operation.honoring(&lacking.unwrap_or_default())
     }
 
     /// Returns an operation that applies a saved plan; the plan's own settings override `options`.
@@ -147,6 +154,7 @@ impl Operation {
             checks_on_server: false,
             assumes_indexes: false,
             solr_fault: None,
+            left_steps: Vec::new(),
         }
     }
 
@@ -205,6 +213,11 @@ impl Operation {
                 return progress.conclude(result, run.receipt);
             }
         })
+    }
+
+    /// Returns whether the operation only lists drift.
+    pub fn is_comparison(&self) -> bool {
+        self.options.is_comparison
     }
 
     /// Returns whether the operation takes the lock, unless it ends early.

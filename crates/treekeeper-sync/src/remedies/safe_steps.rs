@@ -93,6 +93,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups".into()
         }
         LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
+        LiftBlocker::Safeguards { has_daemon } => safeguards(*has_daemon, command).into(),
         LiftBlocker::UnreadStops(cluster) => format!(
             "in {cluster}, grant read permission on {PAUSES_PATH}; if that znode is damaged, delete it and \
              repeat any stop or pause that still applies"
@@ -223,6 +224,17 @@ fn grant(stage: &str, commit: &Revision) -> GrantBody {
     }
 }
 
+fn safeguards(has_daemon: bool, command: Command) -> &'static str {
+    match command {
+        Command::Serve => "add these settings to the daemon's configuration, and reload it",
+        Command::Apply => "apply the plan on a machine that has these settings",
+        _ if has_daemon => {
+            "sync through the daemon with `--server URL`, or on a machine that has these settings"
+        }
+        _ => "sync on a machine that has these settings",
+    }
+}
+
 fn word(text: &str) -> String {
     shell_word(&printable(text))
 }
@@ -305,8 +317,8 @@ fn first_sync(command: Command) -> String {
 fn protected(protected_by: ProtectedBy) -> &'static str {
     match protected_by {
         ProtectedBy::Configuration => {
-            "remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does \
-             not override the protection)"
+            "remove the glob from `protect` in [delete] of the machine configuration, and from the cluster's \
+             safeguards with `--outside-stages --adopt` (`--allow-delete` does not override the protection)"
         }
         ProtectedBy::Repository => {
             "remove the glob from the repository file and sync that commit, then delete the znodes in a \

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_core::controller::steps::commit_of;
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::follow_up::StepResult;
+use treekeeper_model::follow_up::{FollowUpStep, StepResult};
 use treekeeper_model::{Revision, SecretPaths, ZnodePath, abridged, printable};
 use treekeeper_sync::operation::{Hook, Receipt};
 use treekeeper_sync::plan::Plan;
@@ -48,6 +48,11 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
             .map(|why| format!("the {operation} succeeded, but {why}"));
         receipt.warnings.extend(warning);
 
+        // This run also ends a failure of the command as an owed step.
+        results.push((
+            FollowUpStep::optional_hook(hook.globs(), BTreeSet::new()).name(),
+            None,
+        ));
         results.push((
             name,
             failure.map(|why| format!("the optional after_sync command {why}")),
@@ -102,6 +107,34 @@ pub(super) async fn run_required(
         StepResult::NoVerdict("the machine configuration has no required command with these paths".to_owned())
     };
     // Results are ordered by severity, so the worst one counts.
+    results.into_iter().max().unwrap_or_else(absent)
+}
+
+/// Runs the optional commands with these globs for a machine that does not have them. Their failure fails no commit.
+pub(super) async fn run_left(
+    syncer: &Syncer,
+    globs: &[String],
+    recorded: &BTreeSet<ZnodePath>,
+    cluster: &ClusterReading,
+) -> StepResult {
+    let paths = Vec::from_iter(recorded);
+    let is_secret = has_any([&cluster.state.decrypted()].into_iter(), &paths);
+    let hooks = syncer
+        .optional_hooks
+        .iter()
+        .chain(&syncer.policy.follow_ups.hooks);
+
+    let mut results = Vec::new();
+    for hook in hooks.filter(|hook| hook.globs() == globs) {
+        results.push(
+            match run(syncer, hook, &paths, is_secret, cluster.deployed().as_ref()).await {
+                Ok(()) => StepResult::Done,
+                Err((_, why)) => StepResult::BrokenBefore(format!("the optional after_sync command {why}")),
+            },
+        );
+    }
+    let absent =
+        || StepResult::NoVerdict("the machine configuration has no command with these paths".to_owned());
     results.into_iter().max().unwrap_or_else(absent)
 }
 

@@ -35,8 +35,17 @@ impl Steps<'_> {
         let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.transactions > 0;
         let plan = if is_own { receipt.plan.as_deref() } else { None };
         for step in &owed.steps {
-            if let FollowUpStep::Hook { globs, paths } = step {
-                let result = commands::run_required(self.syncer, globs, paths, plan, cluster).await;
+            if let FollowUpStep::Hook {
+                globs,
+                paths,
+                is_optional,
+            } = step
+            {
+                let result = if *is_optional {
+                    commands::run_left(self.syncer, globs, paths, cluster).await
+                } else {
+                    commands::run_required(self.syncer, globs, paths, plan, cluster).await
+                };
                 round.results.push((step.clone(), result));
             }
         }

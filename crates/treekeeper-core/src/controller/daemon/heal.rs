@@ -16,7 +16,7 @@ use super::{Daemon, Notice};
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
-use crate::controller::service::Task;
+use crate::controller::service::{Service, Task};
 use crate::controller::store::records;
 use crate::outcome::reasons;
 use crate::problem::Problem;
@@ -41,6 +41,14 @@ impl<P: Process> Daemon<P> {
         let Some(plan) = &measured.plan else {
             return Ok(Vec::new());
         };
+
+        // A heal passes no admission, and needs the cluster's safeguards as a sync does.
+        if !plan.is_empty()
+            && let Some(why) = self.why_unguarded(connection.session()).await?
+        {
+            self.known.heal_failure = Some(why);
+            return Ok(Vec::new());
+        }
 
         let now = self.now();
         let heals = self.heals(connection.session()).await?;
@@ -100,6 +108,12 @@ impl<P: Process> Daemon<P> {
             // No watch reports the end of the lock.
             self.handle_event(Event::ReadBy(self.now() + UNWATCHED_PAUSE));
         }
+    }
+
+    async fn why_unguarded(&self, session: &SessionOf<P>) -> Result<Option<String>, Problem> {
+        let records = records::read(session).await?;
+        let fault = records.safeguards.fault().map(ToString::to_string);
+        Ok(fault.or_else(|| records.why_unguarded(&self.service.rules())))
     }
 
     /// Makes one attempt to revert the drift with these fingerprints.

@@ -62,6 +62,16 @@ impl<S: Service> Steps<'_, S> {
                     problem.message()
                 ));
             }
+        } else if receipt.follow_up.is_left_to_others {
+            // No attempt is recorded, which would delay the machine that can run the steps.
+            let due = match follow_ups::read(self.session, None).await {
+                Ok(stored) => stored.due(None).map(String::from),
+                Err(error) => Some(format!(
+                    "a reload may be owed: {}",
+                    Problem::from(error).message()
+                )),
+            };
+            receipt.follow_up.end = due.map_or(FollowUpEnd::Done, FollowUpEnd::Owed);
         }
 
         if matches!(receipt.outcome, Outcome::Applied) {

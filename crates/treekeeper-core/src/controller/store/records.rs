@@ -1,4 +1,5 @@
-//! The one place that reads and decodes the ledger, the pauses, the heals and the record of a restore.
+//! The one place that reads and decodes the ledger, the pauses, the heals, the safeguards and the record of a
+//! restore.
 
 use std::sync::Arc;
 
@@ -6,6 +7,7 @@ use serde::de::DeserializeOwned;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
+use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::exchange::{Found, ReadNode};
 use treekeeper_sync::reconciler::HEALS_PATH;
@@ -21,13 +23,14 @@ use crate::promotion::{LEDGER_PATH, Ledger};
 /// # Errors
 /// Fails on a lost session.
 pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
-    let [parent, ledger, pauses, heals, rewind, election] = session
+    let [parent, ledger, pauses, heals, rewind, safeguards, election] = session
         .get_all_permitted([
             OWN_PATH,
             LEDGER_PATH,
             PAUSES_PATH,
             HEALS_PATH,
             REWIND_PATH,
+            SAFEGUARDS_PATH,
             LEADER_PATH,
         ])
         .await?;
@@ -54,6 +57,7 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
         pauses,
         heals: decode(HEALS_PATH, heals),
         rewind: decode(REWIND_PATH, rewind),
+        safeguards: decode(SAFEGUARDS_PATH, safeguards),
         // Each daemon has an ephemeral candidate, and their parent outlasts them.
         daemon: match election {
             Found::Absent => DaemonPresence::None,

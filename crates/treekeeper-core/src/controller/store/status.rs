@@ -15,6 +15,7 @@ use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
 use crate::observation::{ReadingWithRecords, Records};
 use crate::problem::Problem;
+use crate::promotion::VerdictState;
 use crate::status::drift::Compared;
 
 /// Observes a cluster as far as ACLs permit.
@@ -68,7 +69,13 @@ pub async fn observe_with<C: ClusterClient>(
         Ok(stored) => {
             let mut ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
             ledger.note_follow_ups(&follow_ups);
-            Some(Observed::Known(Arc::new(ledger)))
+
+            // Once the health check is dropped, a commit that is deployed later waits for no verdict.
+            let is_open = ledger
+                .latest()
+                .is_none_or(|it| it.state == VerdictState::Watching);
+            let is_obsolete = is_open && rules.watch.is_none() && records.is_unwatched();
+            (!is_obsolete).then(|| Observed::Known(Arc::new(ledger)))
         }
     };
     let convergence = match &verdicts {

@@ -8,6 +8,7 @@ mod undone;
 
 use std::time::Duration;
 
+use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{ClusterVersion, Observed, Revision, Zxid};
 use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Failure, FollowUpEnd, Outcome, Receipt};
@@ -17,8 +18,9 @@ use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::steps::Steps;
-use super::store::{follow_ups, ledger};
+use super::store::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
+use crate::observation::DaemonPresence;
 use crate::problem::Problem;
 use crate::promotion::{HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::status::drift::{Compared, Drift};
@@ -38,6 +40,8 @@ pub struct WatchState {
     pub ledger: Ledger,
     pub hosts: HostsState,
     pub is_stopped: bool,
+    /// Whether the verdict needs a health check that neither this configuration nor a daemon runs.
+    pub is_unattended: bool,
     /// The commit to compare the live tree with; `None` while a sync is incomplete.
     pub deployed: Option<Compared>,
     /// The time until the next step; `None` if no step is due until the cluster changes.
@@ -160,6 +164,25 @@ impl<'a, S: Service> Watch<'a, S> {
         let Some(verdict) = seen.ledger.current_verdict() else {
             return Ok(seen);
         };
+
+        // A configuration that lacks the cluster's health check must not give a verdict, or respond in its place.
+        let needs_health = match due {
+            WatchStep::CheckIn(wait) => wait.is_zero(),
+            WatchStep::Response(_) => !verdict.only_rolls_back(),
+            WatchStep::Nothing => false,
+        };
+        if needs_health {
+            let records = self.unless(records::read(connection.session())).await?;
+            let is_health = |safeguard: &Safeguard| matches!(safeguard, Safeguard::Health { .. });
+            if records.safeguards_to_honor(&self.settings).iter().any(is_health) {
+                return Ok(WatchState {
+                    next: Some(RETRY_PAUSE),
+                    is_unattended: records.daemon != DaemonPresence::Running,
+                    ..seen
+                });
+            }
+        }
+
         match due {
             WatchStep::CheckIn(Duration::ZERO) => Box::pin(self.run_check(connection, &seen, verdict)).await,
             WatchStep::Response(begun) => {
@@ -307,6 +330,7 @@ impl<'a, S: Service> Watch<'a, S> {
             ledger,
             hosts,
             is_stopped,
+            is_unattended: false,
             deployed: Compared::of(&cluster).ok(),
             next,
             rollback: None,

@@ -9,6 +9,8 @@ use crate::report::line::{Line, Word};
 
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`";
+const LEFT_HINT: &str = "this configuration lacks the settings for that; the daemon does it, or the next \
+                         `treekeeper sync` on a configured machine";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
 pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
@@ -72,6 +74,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
     }
 
     lines.extend(match end {
+        FollowUpEnd::Owed(_) if receipt.follow_up.is_left_to_others => Some(Line::hint(LEFT_HINT)),
         FollowUpEnd::Owed(_)
             if receipt.outcome.is_success()
                 && receipt.next_steps.is_some()

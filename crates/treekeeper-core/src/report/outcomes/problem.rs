@@ -6,6 +6,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
+use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::skipped::SKIPPED_PATH;
 use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::HEALS_PATH;
@@ -110,6 +111,9 @@ impl From<&RecordFault> for Problem {
             REWIND_PATH => {
                 format!("delete {REWIND_PATH}; a daemon may then pause syncs, as it does after a restore")
             }
+            SAFEGUARDS_PATH => format!(
+                "delete {SAFEGUARDS_PATH}; the daemon or the next sync then records its own safeguards"
+            ),
             ROLLOUT_PATH => format!(
                 "delete {ROLLOUT_PATH}; hosts then deploy the cluster version without waiting for canaries"
             ),

@@ -48,6 +48,7 @@ pub async fn read(session: &Session, number: u64) -> Option<Restore> {
     (!znodes.is_empty()).then(|| Restore {
         znodes: znodes.into_values().collect(),
         parents: Vec::new(),
+        lacking: Vec::new(),
         ownership: Ok(Default::default()),
         number,
     })

@@ -81,6 +81,7 @@ impl Deployment<'_> {
             znodes: originals,
             parents: Vec::new(),
             ownership: Ok(failed.ownership.clone()),
+            lacking: Vec::new(),
         };
         let restoring = restore::plan(&saved, live).unwrap_or_default();
         plan.changes.extend(restoring.changes);

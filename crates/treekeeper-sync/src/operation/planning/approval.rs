@@ -24,7 +24,7 @@ pub async fn approve(
         return Err(Setback::Replan);
     }
     let effect = &mut checked.solr.effect;
-    if !effect.owed.is_empty() {
+    if !effect.owed.is_empty() && operation.may_reload() {
         let baseline = run.shell.read_baseline(take(&mut effect.probes)).await?;
         effect.note_baseline(&baseline);
         run.receipt.note_once(effect.untried_notes(&baseline));

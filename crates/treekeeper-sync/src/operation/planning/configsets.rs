@@ -127,7 +127,7 @@ fn check_rules<'a>(
     CheckRules {
         generation: reading.cluster.state.state().map_or(0, |state| state.generation),
         removable: &reading.policy.overrides.remove_configset,
-        automatic: reading.operation.may_reload(),
+        automatic: reading.operation.owes_reloads(),
         goes_back: goes_back(reading),
         // The same commit, read with the same settings, only reverts drift.
         is_repair: deployment.is_some_and(|it| {

@@ -61,6 +61,7 @@ impl Progress<'_> {
         receipt.is_rollback = operation.options.policy.intent == Intent::Rollback;
         receipt.follow_up.sync_id = (operation.options.mode == Mode::Apply && operation.is_followed_up())
             .then(|| operation.context.sync_id.clone());
+        receipt.follow_up.is_left_to_others = !operation.left_steps.is_empty();
         // Decrypted data must not leave the operation with the plan.
         receipt.plan = self.plan.as_ref().map(Plan::concealed);
         receipt

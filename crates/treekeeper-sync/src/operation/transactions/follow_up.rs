@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
 use treekeeper_model::history::Kind;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::safeguards::Safeguard;
 
 use super::Assembler;
 use crate::operation::Op;
-use crate::plan::Plan;
+use crate::plan::{Change, Plan};
 
 impl Assembler<'_> {
     /// Returns the write that records the steps which a plan owes. `place` tells two records of one plan apart.
@@ -23,12 +25,22 @@ impl Assembler<'_> {
             .map(FollowUpStep::Reload)
             .collect();
         // A hook is an `[[after_sync]]` command. It is owed if the plan writes a znode that it matches.
-        for hook in &self.operation.context.follow_ups.hooks {
-            let paths: BTreeSet<ZnodePath> = hook.written(plan).cloned().collect();
+        let own = self.operation.context.follow_ups.hooks.iter();
+        let own = own.map(|hook| (hook.globs(), true));
+        let left = self.operation.left_steps.iter().filter_map(|step| match step {
+            Safeguard::AfterSync { paths, is_required } => Some((paths.clone(), *is_required)),
+            _ => None,
+        });
+        for (globs, is_required) in own.chain(left) {
+            let paths = written(plan, &globs);
             if paths.is_empty() {
                 continue;
             }
-            let step = FollowUpStep::hook(hook.globs(), paths);
+            let step = if is_required {
+                FollowUpStep::hook(globs, paths)
+            } else {
+                FollowUpStep::optional_hook(globs, paths)
+            };
             if !steps.contains(&step) {
                 steps.push(step);
             }
@@ -50,4 +62,12 @@ impl Assembler<'_> {
         let path = format!("{OWED_PREFIX}{sync_id}-{}-{place}", self.progress.replans.count);
         Some(Op::Create(ZnodePath::of_server(&path)?, owed.to_bytes()))
     }
+}
+
+/// Returns the znodes that a plan writes and that any of the globs matches.
+fn written(plan: &Plan, globs: &[String]) -> BTreeSet<ZnodePath> {
+    let globs: Vec<Glob> = globs.iter().flat_map(|glob| Glob::parse(glob)).collect();
+    let paths = plan.changes.iter().map(Change::path);
+    let matching = paths.filter(|path| globs.iter().any(|glob| glob.matches(path)));
+    matching.cloned().collect()
 }

@@ -8,6 +8,7 @@ use treekeeper_model::acl_rules::AclPolicy;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::Meaning;
 use treekeeper_model::protect::Glob;
+use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use treekeeper_sources::layer::{Graft, Rules};
@@ -175,4 +176,6 @@ pub struct Restore {
     pub number: u64,
     /// The rules that list the applications' keys, or why they are unknown.
     pub ownership: Result<Ownership, String>,
+    /// See [`Admission::lacking`].
+    pub lacking: Vec<Safeguard>,
 }

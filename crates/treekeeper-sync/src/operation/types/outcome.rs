@@ -243,6 +243,8 @@ pub struct FollowUp {
     /// The Solr collections that were reloaded.
     pub reloaded: Vec<String>,
     pub end: FollowUpEnd,
+    /// Whether the cluster has reloads or commands that this machine cannot run.
+    pub is_left_to_others: bool,
     /// The rollback that a refusal has caused.
     pub rollback: Option<Box<Receipt>>,
 }

@@ -1,0 +1,147 @@
+//! The gate of a configuration that lacks the stage or a safeguard that the cluster has recorded.
+//!
+//! `--outside-stages` skips the gate once, and together with `--adopt` it removes what is lacking from the record. A
+//! rollback never meets the gate.
+
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::safeguards::{self, RecordedSafeguard, Safeguard};
+use treekeeper_model::{Intent, RecordFault, printable};
+use treekeeper_sync::gate::Admission;
+use treekeeper_sync::operation::Mode;
+
+use super::request::{SyncRequest, Trigger};
+use super::rules::ServiceRules;
+use super::verdicts::restrict_rollback_targets;
+use super::{Evidence, Write};
+use crate::observation::{DaemonPresence, Records};
+use crate::problem::Problem;
+
+/// Refuses a sync whose configuration lacks what the cluster has recorded, or may have recorded.
+pub(super) fn check(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    evidence: &Evidence,
+    gates: &mut Admission,
+) -> Result<Option<Write>, Problem> {
+    let Evidence { rules, records, .. } = evidence;
+    if !drops_safeguards(request, trigger, records) {
+        gates.lacking = records.safeguards_to_honor(rules);
+    }
+    // Neither a pull request nor a working tree is deployed from the machine that plans it.
+    if *trigger == Trigger::PullRequest {
+        return Ok(None);
+    }
+
+    let write = check_stage(request, trigger, evidence, gates)?;
+    if is_exempt(request) || rules.is_of_worktree {
+        return Ok(write);
+    }
+
+    if let Some(fault) = records.safeguards.fault() {
+        gates.unguarded = Some(unreadable(fault, "may have safeguards", lift(records))?);
+    } else if let Some(why) = records.why_unguarded(rules) {
+        let of_stage = gates.unguarded.take().map(|(why, _)| format!("{why}; "));
+        gates.unguarded = Some((of_stage.unwrap_or_default() + &why, lift(records)));
+    }
+    Ok(write)
+}
+
+/// Returns whether a sync may write the record of the safeguards. A daemon that is not retired owns it.
+pub fn may_record(trigger: &Trigger, records: &Records) -> bool {
+    matches!(trigger, Trigger::LeaderPoll(_) | Trigger::DaemonRequest)
+        || (*trigger == Trigger::Command && records.daemon == DaemonPresence::None)
+}
+
+/// Returns whether a sync removes the safeguards that its configuration lacks from the record.
+pub fn drops_safeguards(request: &SyncRequest, trigger: &Trigger, records: &Records) -> bool {
+    request.drops_lacking() && may_record(trigger, records)
+}
+
+impl Records {
+    /// Returns why a configuration may not sync or heal the cluster; safe to print.
+    pub fn why_unguarded(&self, rules: &ServiceRules) -> Option<String> {
+        let lacking = self.lacking(&rules.safeguards);
+        (!lacking.is_empty()).then(|| describe(&lacking))
+    }
+
+    /// Returns the recorded safeguards that an operation with this configuration must honor by other means.
+    pub fn safeguards_to_honor(&self, rules: &ServiceRules) -> Vec<Safeguard> {
+        let lacking = self.lacking(&rules.safeguards).into_iter();
+        lacking.map(|recorded| recorded.safeguard).collect()
+    }
+}
+
+/// Refuses a sync whose configuration does not assign the cluster to its recorded stage.
+fn check_stage(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    Evidence { rules, records, .. }: &Evidence,
+    gates: &mut Admission,
+) -> Result<Option<Write>, Problem> {
+    // The plan of a working tree has the stage's configuration, but not its gates.
+    if rules.stage.is_some() || (rules.is_in_stage && request.mode != Mode::Apply) {
+        return Ok(None);
+    }
+
+    let ledger = match records.ledger.known() {
+        Ok(Some(ledger)) => ledger,
+        Ok(None) => return Ok(None),
+        Err(_) if is_exempt(request) => return Ok(None),
+        Err(fault) => {
+            gates.unguarded = Some(unreadable(
+                fault,
+                "may belong to a stage",
+                LiftBlocker::OutsideStages,
+            )?);
+            return Ok(None);
+        }
+    };
+    let Some(stage) = &ledger.stage else {
+        return Ok(None);
+    };
+
+    // The configuration of the daemon that serves the cluster decides whether it has a stage.
+    let is_own_daemon = trigger.is_served() && rules.section.as_ref() == Some(&stage.cluster);
+    if is_own_daemon || request.drops_lacking() {
+        let writes = request.mode == Mode::Apply || matches!(trigger, Trigger::LeaderPoll(_));
+        return Ok(writes.then_some(Write::LeaveStage));
+    }
+
+    if request.intent == Intent::Rollback {
+        restrict_rollback_targets(ledger, gates);
+    }
+    if !is_exempt(request) {
+        let why = format!(
+            "the cluster belongs to stage {}, but this configuration does not assign the cluster to that stage",
+            printable(&stage.name)
+        );
+        gates.unguarded = Some((why, LiftBlocker::OutsideStages));
+    }
+    Ok(None)
+}
+
+fn is_exempt(request: &SyncRequest) -> bool {
+    request.intent == Intent::Rollback || request.overrides.outside_stages
+}
+
+/// Returns the refusal for a record that ACLs hide. A damaged record is an error.
+fn unreadable(fault: &RecordFault, doubt: &str, lift: LiftBlocker) -> Result<(String, LiftBlocker), Problem> {
+    if !fault.is_denied() {
+        return Err(fault.into());
+    }
+    Ok((format!("the cluster {doubt}: {fault}"), lift))
+}
+
+fn lift(records: &Records) -> LiftBlocker {
+    LiftBlocker::Safeguards {
+        has_daemon: records.daemon != DaemonPresence::None,
+    }
+}
+
+fn describe(lacking: &[RecordedSafeguard]) -> String {
+    format!(
+        "this configuration lacks safeguards that {} recorded for the cluster: {}",
+        safeguards::authors(lacking),
+        safeguards::names(lacking)
+    )
+}

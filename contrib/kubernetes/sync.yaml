@@ -27,8 +27,7 @@ spec:
           containers:
             - name: treekeeper
               image: treekeeper
-              # --wait runs the checks of [health], and applies on_failure.
-              args: [sync, --wait]
+              args: [sync]
               envFrom:
                 - configMapRef: {name: treekeeper}
               env:

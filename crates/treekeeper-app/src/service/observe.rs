@@ -48,7 +48,6 @@ impl ClusterService {
         let mut known = StatusInputs {
             // Unlike a daemon, a command has no further observations to wait for.
             is_complete: true,
-            has_health_check: self.rules().has_probe,
             ..StatusInputs::default()
         };
         let at = whole_seconds(Timestamp::now());
@@ -56,6 +55,7 @@ impl ClusterService {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
+        known.is_unconfigured = self.is_unconfigured(&reading);
         self.observe_branch(reading.cluster(), &mut known).await;
         if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
             engine::resolve(self.repository()?.source(None), run.cancel).await?;
@@ -126,7 +126,7 @@ impl ClusterService {
             let reading = self.read_cluster(run.connection.session()).await.ok()?;
             let mut known = StatusInputs {
                 is_complete: true,
-                has_health_check: self.rules().has_probe,
+                is_unconfigured: self.is_unconfigured(&reading),
                 cluster: Some((reading, Timestamp::now())),
                 ..StatusInputs::default()
             };
@@ -225,6 +225,13 @@ impl ClusterService {
             Timestamp::now(),
         );
         Ok(report.with_files(self.meaning().as_ref()))
+    }
+
+    fn is_unconfigured(&self, reading: &ReadingWithDrift) -> bool {
+        let rules = self.rules();
+        let observation = &reading.observation;
+        observation.records.why_unguarded(&rules).is_some()
+            || (observation.verdicts.is_some() && rules.watch.is_none())
     }
 
     /// Records the branch that syncs deploy, and whether a clone has other commits checked out.

@@ -62,7 +62,7 @@ impl ClusterService {
         .await?;
 
         let effect = if cluster.current().as_ref() == Some(&commit) {
-            "a daemon or `sync --wait` will check the commit again"
+            "a daemon or the next sync will check the commit again"
         } else {
             "the next sync can deploy the commit"
         };

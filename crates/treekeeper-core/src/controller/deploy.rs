@@ -15,9 +15,10 @@ use super::service::{Cancel, Run, Service, Session, Task};
 use super::store::{ledger, records, status};
 use super::watch::Watch;
 use super::{safeguards, turn};
-use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
+use crate::admission::{Clearance, ServiceRules, SyncRequest, Trigger, check_reviewed};
+use crate::observation::{DaemonPresence, Records};
 use crate::problem::Problem;
-use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
+use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, VerdictState, Wait};
 use crate::status::Attempt;
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
@@ -115,13 +116,34 @@ pub async fn sync<S: Service>(
     }
 
     // 5. The health watch gives the verdict. An operator's sync begins it here, and rolls back a refused commit at once;
-    // the daemon's watcher or `sync --wait` takes all further steps with `Watch::step`.
+    // the daemon's watcher or the waiting command takes all further steps with `Watch::step`.
+    receipt.needs_watch = *trigger == Trigger::Command && needs_watch(request, &receipt, &records, &rules);
     if !trigger.is_poll()
         && let Some(watch) = Watch::of(service, run.cancel)
     {
         Box::pin(watch.conclude(run.connection, &mut receipt)).await;
     }
     Ok(receipt)
+}
+
+/// Returns whether a command has to give the verdict on its commit.
+fn needs_watch(request: &SyncRequest, receipt: &Receipt, records: &Records, rules: &ServiceRules) -> bool {
+    if request.mode != Mode::Apply || records.daemon == DaemonPresence::Running {
+        return false;
+    }
+
+    let ledger = records.ledger.known().ok().and_then(Option::as_deref);
+    let has_passed = ledger.is_some_and(|ledger| {
+        let verdict = ledger
+            .current_verdict()
+            .filter(|it| it.state == VerdictState::Passed);
+        verdict.is_some_and(|it| receipt.revision.as_ref() == Some(&it.commit))
+            && ledger.rechecked().is_none()
+    });
+
+    // Without `[health]`, only the hosts decide, and naming the deployed commit asks for their verdict.
+    let names_deployed = request.revision.is_some() && matches!(receipt.outcome, Outcome::InSync);
+    !has_passed && (rules.safeguards.has_health() || (rules.watch.is_some() && names_deployed))
 }
 
 /// Runs an admitted rollback with its steps, and warns if its target has failed anywhere.

@@ -174,7 +174,8 @@ pub struct BrokenHosts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoDaemon {
     pub presence: DaemonPresence,
-    pub has_health_check: bool,
+    /// See [`StatusInputs::is_unconfigured`](super::StatusInputs::is_unconfigured).
+    pub is_unconfigured: bool,
     /// The cluster's commit.
     pub commit: Option<Revision>,
 }

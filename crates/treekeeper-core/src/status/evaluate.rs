@@ -71,7 +71,7 @@ fn missing_daemon(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Co
     }
     Some(Condition::NoDaemon(NoDaemon {
         presence,
-        has_health_check: known.has_health_check,
+        is_unconfigured: known.is_unconfigured,
         commit: reading.cluster().current(),
     }))
 }

@@ -64,8 +64,8 @@ pub struct StatusInputs {
     pub stage_news: Option<StageEvents>,
     /// Whether a command made these observations, so that no further observation is due.
     pub is_complete: bool,
-    /// Whether that command's configuration has a health check.
-    pub has_health_check: bool,
+    /// Whether this machine lacks the settings with which the cluster is synced and watched.
+    pub is_unconfigured: bool,
     /// Why the cluster can't be read now.
     pub outage: Option<String>,
     /// Whether another replica leads.

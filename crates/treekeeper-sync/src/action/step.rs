@@ -18,8 +18,6 @@ pub struct Step {
     pub action: Option<StepAction>,
     /// The further effects of the action, as the words after "which".
     pub consequences: Vec<String>,
-    /// Whether the command also waits for the verdict, because no daemon gives one.
-    pub waits: bool,
 }
 
 /// How a step may be followed.
@@ -81,7 +79,6 @@ impl Step {
             commit: None,
             action: None,
             consequences: Vec::new(),
-            waits: false,
         }
     }
 

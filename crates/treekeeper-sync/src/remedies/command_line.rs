@@ -81,7 +81,7 @@ impl Step {
     /// Returns the command that performs the action.
     pub fn command(&self) -> Option<CommandLine> {
         Some(match self.action.as_ref()? {
-            StepAction::Run(action) => action.command_line()?.with_all(self.waits.then_some("--wait")),
+            StepAction::Run(action) => action.command_line()?,
             StepAction::Apply(overrides) => CommandLine::new("apply FILE").with_all(overrides.arguments()),
             StepAction::Capture(paths) => {
                 CommandLine::new("capture --take-live").with_all(paths.iter().map(ZnodePath::as_str))

@@ -1,9 +1,10 @@
-//! The options of `sync --wait`, and its output.
+//! The wait of `sync` and `apply` for the verdict, with its options and its output.
 
 use std::time::Duration;
 
 use clap::Args;
 use treekeeper_app::promotion::wait::Wait;
+use treekeeper_app::service::{ActionResult, ClusterService, check_action};
 use treekeeper_app::{Problem, duration};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
@@ -29,26 +30,30 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(3_600);
 #[derive(Clone, Copy, Debug, Args)]
 pub struct WaitArgs {
     /// Wait until the hosts have converged and the health period is over; exit with 9 if the deployment fails, 4 if
-    /// the hosts do not converge in time, and 5 if the cluster is stopped
-    #[arg(long, conflicts_with_all = ["dry_run", "no_wait"])]
-    pub wait: bool,
+    /// the hosts do not converge in time, and 5 if the cluster is stopped [default with [health] and no daemon]
+    #[arg(long, conflicts_with = "no_wait")]
+    wait: bool,
 
-    /// How long to wait [default: the health period plus 15m, or 1h with --server]
-    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = duration::parse)]
+    /// How long to wait; implies --wait [default: the health period plus 15m, or 1h with --server]
+    #[arg(long, value_name = "DURATION", conflicts_with = "no_wait", value_parser = duration::parse)]
     wait_timeout: Option<Duration>,
+
+    /// Do not wait for the health check; with --server, return once the sync is queued
+    #[arg(long)]
+    no_wait: bool,
 }
 
 impl WaitArgs {
-    /// Repeats these options in the syncs that hints suggest.
-    pub fn add_to(self, reader: &mut Invocation) {
-        reader.add_switch(Scope::Sync, "--wait", self.wait);
+    /// Repeats these options in the commands that hints suggest.
+    pub fn add_to(self, reader: &mut Invocation, scope: Scope) {
+        reader.add_switch(scope, "--wait", self.wait);
         let timeout = self
             .wait_timeout
             .map(|timeout| format!("{}s", timeout.as_millis().div_ceil(1_000)));
-        reader.add(Scope::Sync, "--wait-timeout", timeout);
+        reader.add(scope, "--wait-timeout", timeout);
     }
 
-    /// Runs a sync, locally or through a daemon, and then waits for its commit.
+    /// Runs a sync, locally or through a daemon, and then waits for its commit if that is due.
     ///
     /// # Errors
     /// The errors of the sync.
@@ -59,51 +64,81 @@ impl WaitArgs {
         action: Action,
         reason: Option<String>,
     ) -> Result<Exit, Problem> {
-        if let Some(daemon) = server.daemon(global)? {
-            // The inner error means a 0.2.0 daemon, which queues the sync but cannot report its outcome.
-            let entry = daemon
-                .submit(action, reason, WaitUntil::Finished)?
-                .map_err(|_| too_old())?;
-            return daemon.print_action(&self.after_action(entry, &daemon)?);
+        check_action(&action)?;
+        let Some(daemon) = server.daemon(global)? else {
+            let service = global.service()?;
+            let performed = perform(global, service.clone(), action, reason)?;
+            return self.conclude(global, &service, &performed, Command::Sync);
+        };
+
+        if self.no_wait {
+            return daemon.run(action, reason, WaitUntil::Accepted);
+        }
+        if !self.is_requested() {
+            return daemon.run(action, reason, WaitUntil::Finished);
+        }
+        // The inner error means a 0.2.0 daemon, which queues the sync but cannot report its outcome.
+        let entry = daemon
+            .submit(action, reason, WaitUntil::Finished)?
+            .map_err(|_| too_old())?;
+        daemon.print_action(&self.after_action(entry, &daemon)?)
+    }
+
+    /// Prints the result of a local sync or `apply`, and waits for its verdict if that is due.
+    ///
+    /// # Errors
+    /// Fails if the output cannot be written, or the settings cannot be used.
+    pub fn conclude(
+        self,
+        global: &Global,
+        service: &ClusterService,
+        performed: &ActionResult,
+        command: Command,
+    ) -> Result<Exit, Problem> {
+        let needs_watch = performed.receipt().is_some_and(|receipt| receipt.needs_watch);
+        if self.no_wait || !(needs_watch || self.is_requested()) {
+            return print_performed(global, performed, JsonReceipt::Print);
         }
 
-        let service = global.service()?;
-        let performed = perform(global, service.clone(), action, reason)?;
-        let synced = if performed.conclusion.exit == Exit::Done
-            && let Some(receipt) = performed.receipt()
-            && let Some(commit) = &receipt.revision
-        {
-            Some((receipt, commit.clone()))
-        } else {
-            None
+        let synced = performed
+            .receipt()
+            .filter(|_| performed.conclusion.exit == Exit::Done);
+        let Some((receipt, commit)) = synced.and_then(|it| Some((it, it.revision.clone()?))) else {
+            let exit = print_performed(global, performed, JsonReceipt::Print)?;
+            return Ok(self.watch_deployed(service, exit));
         };
 
-        // There is only one JSON reply, so after a successful sync it is printed with the result of the wait.
-        let json = if synced.is_some() {
-            JsonReceipt::Omit
-        } else {
-            JsonReceipt::Print
-        };
-        let exit = print_performed(global, &performed, json)?;
-        let Some((receipt, commit)) = synced else {
-            // Without a daemon, nothing else would notice the recovery after a rollback.
-            if matches!(exit, Exit::Unhealthy | Exit::Refused)
-                && let Ok(Some(ended)) =
-                    block_on(async |cancel| service.await_recovery(self.wait_timeout, &cancel).await)
-            {
-                say::lines(&recovery(ended).lines);
-            }
-            return Ok(exit);
-        };
-
+        // There is only one JSON reply, so it is printed with the result of the wait.
+        print_performed(global, performed, JsonReceipt::Omit)?;
+        if !self.is_requested() && !global.quiet {
+            say::lines(&[Line::Note(
+                format!("Waiting for the verdict on {commit:.12}.").into(),
+            )]);
+        }
         let ended = block_on(async |cancel| service.wait(commit, self.wait_timeout, &cancel).await)?;
         if global.json {
-            print_receipt(global, with_result(receipt.clone(), &ended), Command::Sync)?;
+            print_receipt(global, with_result(receipt.clone(), &ended), command)?;
         }
         if ended.exit != Exit::Done || !global.quiet {
             say::lines(&ended.lines);
         }
         Ok(ended.exit)
+    }
+
+    fn is_requested(self) -> bool {
+        self.wait || self.wait_timeout.is_some()
+    }
+
+    /// Continues the watch after a sync that has ended with `exit`, and returns the command's exit code.
+    fn watch_deployed(self, service: &ClusterService, exit: Exit) -> Exit {
+        // Without a daemon, nothing else would notice the recovery after a rollback.
+        if matches!(exit, Exit::Unhealthy | Exit::Refused)
+            && let Ok(Some(ended)) =
+                block_on(async |cancel| service.await_recovery(self.wait_timeout, &cancel).await)
+        {
+            say::lines(&recovery(ended).lines);
+        }
+        exit
     }
 
     /// Waits after a daemon's sync, and returns its entry with the result of the wait added.

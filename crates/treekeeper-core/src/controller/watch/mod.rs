@@ -1,5 +1,5 @@
-//! The health watch, which checks a deployment and stops or rolls back a failed one. The daemon and `sync --wait` share
-//! it.
+//! The health watch, which checks a deployment and stops or rolls back a failed one. The daemon and a waiting
+//! command share it.
 //!
 //! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
 

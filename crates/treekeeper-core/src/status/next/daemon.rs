@@ -22,25 +22,16 @@ pub(super) fn continuation(daemon: &NoDaemon, text: &str) -> Option<Step> {
     if daemon.presence == DaemonPresence::Unknown {
         return None;
     }
-    let sync = SyncCommand::new(Deployer::Sync, daemon.commit.as_ref()?, Overrides::default());
-    Some(Step {
-        waits: true,
-        ..sync.step(StepKind::Act, text)
-    })
-}
-
-/// Makes each sync wait for the verdict that no daemon will give.
-pub(super) fn wait_for_verdicts(steps: &mut [Step], daemon: &NoDaemon) {
-    for step in steps {
-        step.waits |= daemon.has_health_check
-            && matches!(step.run(), Some(Action::Sync(sync)) if !sync.overrides.repair);
+    let commit = daemon.commit.as_ref()?;
+    if daemon.is_unconfigured {
+        let text = format!("sync on a machine that has the cluster's settings, to {text}");
+        return Some(Step::new(StepKind::Decide, text).of(commit));
     }
+    Some(SyncCommand::new(Deployer::Sync, commit, Overrides::default()).step(StepKind::Act, text))
 }
 
-/// Makes each sync wait for its verdict, and puts the start of a dead daemon in the place of its work.
+/// Puts the start of a dead daemon in the place of its work.
 pub(super) fn adapt(steps: &mut Vec<Step>, daemon: &NoDaemon, conditions: &[Condition]) {
-    wait_for_verdicts(steps, daemon);
-
     if daemon.presence == DaemonPresence::Down
         && let Some(place) = steps
             .iter()

@@ -71,11 +71,7 @@ pub fn after_plan(receipt: &Receipt, conditions: &[Condition]) -> Vec<Step> {
     let Some(sync) = situation.sync_of(&attempt, "if the plan is as intended, deploy", "it") else {
         return without_plan(super::decision(conditions));
     };
-    let mut steps = vec![Step { kind: Decide, ..sync }];
-    if let Some(daemon) = situation.missing_daemon() {
-        daemon::wait_for_verdicts(&mut steps, daemon);
-    }
-    steps
+    vec![Step { kind: Decide, ..sync }]
 }
 
 impl Situation<'_> {
@@ -174,7 +170,7 @@ impl Situation<'_> {
             // The sync of the next commit replaces this one.
             _ if self.has(Kind::Behind) && self.has(Kind::NoDaemon) => return None,
             _ => (
-                "wait for the verdict from a daemon or `sync --wait`",
+                "wait for the verdict from a daemon or a sync",
                 "get the verdict on",
             ),
         };

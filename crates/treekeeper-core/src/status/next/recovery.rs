@@ -250,7 +250,7 @@ pub(super) fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
     let left = (!verdict.left.is_empty())
         .then_some("check the znodes that the rollback did not remove; `--prune-roots` deletes them");
     let restart = "restart the application before you deploy a fix, because it may still hold the failed \
-                   value; a daemon or `sync --wait` then repeats the health check";
+                   value; a daemon or a sync then repeats the health check";
     left.into_iter()
         .chain([restart])
         .map(|text| Step::new(Decide, text))

@@ -158,6 +158,8 @@ pub struct Receipt {
     pub generation: Option<u64>,
     /// Whether health verdicts apply to the cluster.
     pub has_verdicts: bool,
+    /// Whether the command must go on to watch the deployment, because no daemon does.
+    pub needs_watch: bool,
     /// The highest generation that this machine had seen when the operation began.
     pub known_generation: u64,
     /// Whether other syncs have overtaken every attempt at a comparison, whose plan may therefore show their writes.

@@ -10,14 +10,15 @@ use treekeeper_app::deploy::plan_file;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::Deployer;
+use treekeeper_sync::remedies::Command;
 
 use crate::cli::action::Reason;
 use crate::cli::client::call;
 use crate::cli::global::Global;
 use crate::cli::hints;
 use crate::cli::in_clone::{self, Clusters, Purpose};
-use crate::cli::output::{JsonReceipt, print_performed};
 use crate::cli::overrides::{OverrideArgs, TakesOverrides};
+use crate::cli::wait::WaitArgs;
 
 const EXAMPLES: &str = "Examples:
   # Save a plan for review
@@ -41,6 +42,8 @@ pub struct ApplyArgs {
     #[command(flatten)]
     flags: OverrideArgs<ApplyArgs>,
     #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
     why: Reason,
 }
 
@@ -53,6 +56,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let overrides = &options.flags.overrides;
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
     hints::add(|reader| reader.add(Scope::Apply, "--reason", options.why.reason.as_ref()));
+    hints::add(|reader| options.wait.add_to(reader, Scope::Apply));
     let global = &in_clone::locally(global, Clusters::Selected, Purpose::Write)?;
     let service = global
         .service()?
@@ -62,5 +66,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let performed = call(global, async |updates, cancel| {
         service.apply(saved, overrides, reason, updates, cancel).await
     })?;
-    print_performed(global, &performed, JsonReceipt::Print)
+    options
+        .wait
+        .conclude(global, &service, &performed, Command::Apply)
 }

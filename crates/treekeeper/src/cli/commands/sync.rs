@@ -7,7 +7,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};
 
-use crate::cli::action::ActionArgs;
+use crate::cli::action::Reason;
 use crate::cli::client::{no_secrets_from_a_daemon, show_with};
 use crate::cli::global::Global;
 use crate::cli::hints;
@@ -23,7 +23,7 @@ use crate::cli::wait::WaitArgs;
 #[derive(Debug, Args)]
 pub struct SyncArgs {
     /// Show the plan without applying it
-    #[arg(short, long)]
+    #[arg(short, long, conflicts_with_all = ["wait", "wait_timeout"])]
     dry_run: bool,
     /// Check that the server would accept the plan, without writing or taking the lock
     #[arg(long, requires = "dry_run")]
@@ -43,7 +43,7 @@ pub struct SyncArgs {
     wait: WaitArgs,
 
     #[command(flatten)]
-    action: ActionArgs,
+    why: Reason,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -59,8 +59,8 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let server = &options.server;
     // A hint that suggests another `sync` repeats the user's `--reason` and wait options.
     hints::add(|reader| {
-        reader.add(Scope::Sync, "--reason", options.action.why.reason.as_ref());
-        options.wait.add_to(reader);
+        reader.add(Scope::Sync, "--reason", options.why.reason.as_ref());
+        options.wait.add_to(reader, Scope::Sync);
         // The clone of a CI job has no branch, so its next command must name the commit too.
         reader.add(Scope::Sync, "--revision", revision.as_ref());
         reader.add(Scope::Plan, "--revision", revision.as_ref());
@@ -104,10 +104,7 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         revision,
         overrides,
     });
-    if options.wait.wait {
-        return options
-            .wait
-            .run(global, server, action, options.action.why.reason.clone());
-    }
-    options.action.run(global, server, action)
+    options
+        .wait
+        .run(global, server, action, options.why.reason.clone())
 }

@@ -257,6 +257,8 @@ codes! {
     SKIPPED_FILE = "TK1034";
     /// A commit under review makes a Solr configset unloadable.
     UNLOADABLE = "TK1035";
+    /// A pause holds a sync that names no commit.
+    PAUSED = "TK1036";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

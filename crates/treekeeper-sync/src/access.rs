@@ -45,7 +45,7 @@ pub enum Role {
     Viewer,
     /// Also sync, pause, stop, abort and approve.
     Operator,
-    /// Also resume, roll back, unpin, promote, and override refusals.
+    /// Also lift a stop, roll back, unpin, promote, and override refusals.
     Admin,
 }
 

@@ -35,7 +35,9 @@ pub enum Command {
         /// Whether hosts are to run it although the tree is that of another commit.
         force: bool,
     },
-    /// Holds the hosts until the next sync.
+    /// Ends a pause of the hosts, and never a stop.
+    EndPause,
+    /// Holds the hosts, and the syncs that name no commit.
     Pause { reason: Option<String> },
     /// Lifts a pin.
     Unpin,
@@ -152,6 +154,9 @@ pub enum Refusal {
     /// A pause would lift a stop.
     #[error("the cluster is stopped, and pausing would lift the stop")]
     Stopped,
+    /// Only a pause was to be ended.
+    #[error("the cluster is stopped, and lifting a stop requires the admin role")]
+    NotOnlyPaused,
     /// There is no stop and no pause to end.
     #[error("the hosts are neither stopped nor paused: the cluster version is {0}")]
     Running(ClusterVersion),
@@ -183,7 +188,7 @@ pub enum UnknownOutcome {
 impl From<&Refusal> for Failure {
     fn from(refusal: &Refusal) -> Failure {
         let (code, fix) = match refusal {
-            Refusal::Stopped => (Code::STOPPED, Fix::Resume),
+            Refusal::Stopped | Refusal::NotOnlyPaused => (Code::STOPPED, Fix::Resume),
             Refusal::Running(_) => (Code::NOTHING_TO_RESUME, Fix::NameAnotherVersion),
             Refusal::NoVersion => (Code::NOTHING_TO_RESUME, Fix::NameVersion),
             Refusal::Elsewhere(_) => (Code::NOTHING_TO_RESUME, Fix::DeployVersion),

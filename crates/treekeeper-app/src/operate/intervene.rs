@@ -126,7 +126,7 @@ pub async fn intervene(
 ) -> Ending {
     // Read the hosts' report of a failed deploy first, because they retry it after the resume.
     let failed = match command {
-        Command::Resume { .. } => failed_deploy(connection, cancel).await,
+        Command::Resume { .. } | Command::EndPause => failed_deploy(connection, cancel).await,
         _ => None,
     };
 
@@ -207,11 +207,14 @@ pub async fn pause_warning(connection: &Connection) -> Option<Line> {
     let cluster = zk::read_cluster(connection.session(), Depth::Versions)
         .await
         .ok()?;
-    let text = "this pause ends if a daemon finishes the incomplete sync; use `stop` to prevent that";
-    cluster
-        .state
-        .is_applying()
-        .then(|| Line::Warning(text.to_owned()))
+    let text = if cluster.state.is_applying() {
+        "this pause ends if a daemon or a sync finishes the incomplete sync; use `stop` to prevent that"
+    } else if cluster.pause_note().is_none() {
+        "the cluster has no state that could record this pause, so any sync ends it; use `stop` to prevent that"
+    } else {
+        return None;
+    };
+    Some(Line::Warning(text.to_owned()))
 }
 
 /// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.

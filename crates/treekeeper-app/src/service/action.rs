@@ -195,7 +195,8 @@ impl ClusterService {
             Action::Restore(restore) => return service.restore(restore, run).await,
             Action::Retry(retry) => return service.retry(retry, run).await,
             Action::Stop => Intervention::Stop { reason },
-            Action::Resume(ResumeBody { version, force }) => Intervention::Resume {
+            Action::Resume(resume) if resume.only_ends_pause() => Intervention::EndPause,
+            Action::Resume(ResumeBody { version, force, .. }) => Intervention::Resume {
                 version: version.clone(),
                 force: *force,
             },

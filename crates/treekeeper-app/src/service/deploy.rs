@@ -9,7 +9,9 @@ use treekeeper_core::controller::operate::{self, Backlog};
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::observation::Records;
+use treekeeper_core::promotion::{Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::operation::Receipt;
@@ -127,6 +129,49 @@ impl ClusterService {
         timeout: Option<Duration>,
         cancel: &CancellationToken,
     ) -> Result<Option<Conclusion>, Problem> {
+        let reading = self.read_if_watched().await?;
+        let Some(commit) = reading.and_then(|reading| Some(reading.ledger()?.rechecked()?.commit.clone()))
+        else {
+            return Ok(None);
+        };
+        self.wait(commit, timeout, cancel).await.map(Some)
+    }
+
+    /// Continues the watch of the deployed commit, or of the recovery after a rollback; `None` if neither is open.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read.
+    pub async fn await_deployed(
+        &self,
+        timeout: Option<Duration>,
+        cancel: &CancellationToken,
+    ) -> Result<Option<Conclusion>, Problem> {
+        let Some(reading) = self.read_if_watched().await? else {
+            return Ok(None);
+        };
+        let is_open = |verdict: &&Verdict| verdict.state == VerdictState::Watching || verdict.is_responding();
+        let ledger = reading.observation.records.ledger.known()?.as_deref();
+        let stored = ledger.and_then(|ledger| ledger.current_verdict()).filter(is_open);
+        let open = reading.ledger().and_then(|ledger| {
+            let current = ledger.current_verdict()?;
+            let is_due = is_open(&current) || stored.is_some_and(|it| it.commit == current.commit);
+            ledger.rechecked().or(is_due.then_some(current))
+        });
+        let Some(verdict) = open else {
+            return Ok(None);
+        };
+
+        // Paused hosts do not converge, so only the step that is due now can be taken.
+        let timeout = if reading.paused {
+            Some(Duration::ZERO)
+        } else {
+            timeout
+        };
+        self.wait(verdict.commit.clone(), timeout, cancel).await.map(Some)
+    }
+
+    /// Reads the cluster on a session of its own, if this configuration watches its deployments.
+    async fn read_if_watched(&self) -> Result<Option<ReadingWithDrift>, Problem> {
         if self.rules().watch.is_none() {
             return Ok(None);
         }
@@ -134,13 +179,7 @@ impl ClusterService {
         let connection = Service::connect(self).await?;
         let reading = self.read_cluster(connection.session()).await;
         connection.close().await;
-        let Some(commit) = reading?
-            .ledger()
-            .and_then(|ledger| Some(ledger.rechecked()?.commit.clone()))
-        else {
-            return Ok(None);
-        };
-        self.wait(commit, timeout, cancel).await.map(Some)
+        reading.map(Some)
     }
 
     /// Checks that a saved plan can be applied with these options, before anything connects.

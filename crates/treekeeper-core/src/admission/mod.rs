@@ -42,6 +42,8 @@ pub struct Evidence {
     pub resolved: Option<Revision>,
     /// The cluster's own records. The ledger of a watched cluster includes its current commit.
     pub records: Records,
+    /// The target of an interrupted sync, if a pause keeps the request from any newer commit.
+    pub interrupted: Option<Revision>,
     pub written: WriteResults,
 }
 
@@ -162,13 +164,7 @@ fn clear(
         clearance.held = records.held_drift(evidence.now);
     }
 
-    if trigger.is_poll() {
-        clearance.gates.automatic = Some(Automatic {
-            work: AutomaticWork::Sync,
-            since: evidence.now,
-            spared: clearance.held.paths.clone(),
-        });
-    }
+    yield_to_pauses(request, trigger, evidence, &mut clearance);
 
     // No record and no other cluster may keep a failed commit deployed.
     if let Trigger::AutomaticRollback {
@@ -246,6 +242,24 @@ fn clear(
     Ok((clearance, writes))
 }
 
+/// Makes a poll, and a requested sync that names no commit, obey pauses.
+fn yield_to_pauses(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence, clearance: &mut Clearance) {
+    let pauses = &evidence.records.pauses;
+    let work = if trigger.is_poll() {
+        AutomaticWork::Sync
+    } else if request.obeys_pauses(trigger) && pauses.fault().is_none() {
+        clearance.gates.pauses = Some(pauses.clone());
+        AutomaticWork::Command
+    } else {
+        return;
+    };
+    clearance.gates.automatic = Some(Automatic {
+        work,
+        since: evidence.now,
+        spared: clearance.held.paths.clone(),
+    });
+}
+
 /// Returns the hold on all new commits while pauses are unreadable: those of another cluster may contain a stop, and
 /// the cluster's own may forbid automatic syncs.
 fn unreadable_pauses(
@@ -259,6 +273,10 @@ fn unreadable_pauses(
         (Trigger::Promotion(_), Some(fault), Some(cluster)) => {
             let why = format!("automatic syncs are held until the pauses can be read ({fault})");
             return Ok(Some((why, LiftBlocker::UnreadStops(cluster.clone()))));
+        }
+        (_, Some(fault), _) if request.obeys_pauses(trigger) => {
+            let why = format!("a sync that names no commit is held until the pauses can be read ({fault})");
+            return Ok(Some((why, LiftBlocker::UnreadStops("this cluster".to_owned()))));
         }
         _ => {}
     }

@@ -68,6 +68,19 @@ impl SyncRequest {
         self.overrides.outside_stages && self.overrides.adopt
     }
 
+    /// Returns whether the request leaves the choice of the commit to the branch or the stage.
+    pub fn names_no_commit(&self) -> bool {
+        self.revision.is_none() && self.reviewed.is_none() && self.saved.is_none()
+    }
+
+    /// Returns whether a requested sync yields to pauses. A plan does not, so that it can be reviewed during one.
+    pub fn obeys_pauses(&self, trigger: &Trigger) -> bool {
+        matches!(trigger, Trigger::Command | Trigger::DaemonRequest)
+            && self.mode != Mode::Plan
+            && self.names_no_commit()
+            && !self.overrides.force
+    }
+
     /// Returns whether the request names this commit by its id.
     pub fn names(&self, commit: &Revision) -> bool {
         self.revision.as_deref().is_some_and(|name| commit.has_id(name))

@@ -77,10 +77,12 @@ pub(super) fn choose(
     trigger: &Trigger,
     evidence: &Evidence,
 ) -> Result<Option<SyncTarget>, Problem> {
-    // The order is: the commit that a poll or a status has already chosen, the promoted commit, the stage's
-    // choice, and the tip of the branch if the caller has fetched it.
+    // The order is: the commit that a poll or a status has already chosen, that of an interrupted sync during a
+    // pause, the promoted commit, the stage's choice, and the tip of the branch if the caller has fetched it.
     let target = if let Some(chosen) = trigger.chosen() {
         Some(chosen.clone())
+    } else if let Some(commit) = evidence.interrupted.clone() {
+        Some(SyncTarget { commit, wait: None })
     } else if let Trigger::Promotion(commit) = trigger {
         promoted(commit, evidence)
     } else if let FleetRead::Facts(_) = fleet_read(request, trigger, &evidence.rules) {

@@ -132,6 +132,7 @@ fn evidence() -> Evidence {
         now: Timestamp::UNIX_EPOCH,
         facts: Some(Arc::new(facts)),
         resolved: None,
+        interrupted: None,
         records: Records::absent(),
         written: WriteResults::default(),
     }

@@ -246,7 +246,18 @@ impl<S: Service> Admitting<'_, S> {
             let ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
             records.ledger = Observed::Known(Some(Arc::new(ledger)));
         }
+
+        // A pause leaves no tree between two commits.
+        let pauses = records.pauses.partial();
+        let is_paused = pauses.is_some_and(|pauses| pauses.syncing_until(session.time()).is_some());
+        let mut interrupted = None;
+        if is_paused && self.request.obeys_pauses(self.trigger) {
+            let cluster = session.read_cluster(Depth::Versions).await?;
+            interrupted = cluster.state.state().and_then(|state| state.to.clone());
+        }
+
         Ok(Evidence {
+            interrupted,
             rules,
             now: session.time(),
             facts: self.facts.clone(),

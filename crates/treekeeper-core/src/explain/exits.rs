@@ -11,7 +11,7 @@ pub struct ExitMeaning {
 }
 
 /// All exit codes, in order.
-pub const EXITS: [ExitMeaning; 13] = [
+pub const EXITS: [ExitMeaning; 14] = [
     of(0, "success, or in sync"),
     of(1, "error"),
     of(2, "differences were found"),
@@ -25,6 +25,7 @@ pub const EXITS: [ExitMeaning; 13] = [
         9,
         "the deployment failed during a reload, during the health check, or on a host",
     ),
+    of(10, "a pause holds the sync"),
     of(64, "usage error"),
     of(130, "interrupted by SIGINT (Ctrl-C)"),
     of(143, "terminated by SIGTERM"),

@@ -26,6 +26,8 @@ pub enum Exit {
     Unknown = 8,
     /// A deployment was refused by its application, or was waited for and has failed.
     Unhealthy = 9,
+    /// A pause holds a sync that names no commit.
+    Paused = 10,
     Usage = 64,
     /// Terminated by SIGINT, as shells report it.
     Interrupted = 130,
@@ -46,6 +48,7 @@ impl Exit {
             Exit::Stale,
             Exit::Unknown,
             Exit::Unhealthy,
+            Exit::Paused,
             Exit::Usage,
         ];
         known
@@ -80,7 +83,7 @@ impl Exit {
             | Ending::Paused
             | Ending::Repinned
             | Ending::Unpinned { .. } => Exit::Done,
-            Ending::Refused(Refusal::Stopped) => Exit::Stopped,
+            Ending::Refused(Refusal::Stopped | Refusal::NotOnlyPaused) => Exit::Stopped,
             Ending::Refused(_) | Ending::Failed(_) => Exit::Error,
             Ending::Unknown(_) => Exit::Unknown,
         }
@@ -91,11 +94,13 @@ impl Exit {
         Exit::from_number(level as u8)
     }
 
-    /// Returns the exit code of a refusal: the first of 5, 4, 3 that applies.
+    /// Returns the exit code of a refusal: the first of 5, 10, 4, 3 that applies.
     pub fn of_refusal(found: &[Blocker]) -> Exit {
         let any = |is: fn(&Blocker) -> bool| found.iter().any(is);
         if any(|blocker| matches!(blocker, Blocker::Stopped { .. })) {
             Exit::Stopped
+        } else if any(|blocker| blocker.code() == Code::PAUSED) {
+            Exit::Paused
         } else if any(Blocker::is_of_hosts) {
             Exit::NotConverged
         } else {

@@ -127,7 +127,7 @@ pub enum HealthReason {
 pub enum Summary {
     /// ALL STOP is set.
     Stopped,
-    /// Host deploys are paused until the next sync, or automatic syncs are paused.
+    /// Host deploys or automatic syncs are paused.
     Paused,
     /// A sync has batches left.
     Applying,

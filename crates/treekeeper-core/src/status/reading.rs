@@ -26,7 +26,7 @@ pub struct ReadingWithDrift {
     pub commit: Option<Revision>,
     /// Whether ALL STOP is set.
     pub stopped: bool,
-    /// Whether hosts deploy nothing until the next sync has ended.
+    /// Whether host deploys are paused.
     pub paused: bool,
     /// The pauses of automatic syncs and self-healing that have not expired.
     pub pauses: Vec<Pause>,

@@ -58,10 +58,13 @@ pub(super) async fn take(
     kind: ActionKind,
     body: Map<String, Value>,
 ) -> Response {
-    let request = match request(caller, kind, body) {
+    let mut request = match request(caller, kind, body) {
         Ok(request) => request,
         Err(problem) => return answer::problem(&problem),
     };
+    if context.handle.are_hosts_paused() {
+        request.action.limit_to_pause(caller.role());
+    }
 
     // The route has checked the role for this kind of action, but its options can require a higher one.
     if let Err(denial) = judge(

@@ -272,7 +272,15 @@ impl RequestContext {
                 ));
             }
         };
-        let request = actions::request(caller, kind, body)?;
+        let mut request = actions::request(caller, kind, body)?;
+        if self
+            .fleet
+            .clusters
+            .iter()
+            .any(|cluster| cluster.handle.are_hosts_paused())
+        {
+            request.action.limit_to_pause(caller.role());
+        }
         self.permits(caller, &facts, stage, request.action.role())?;
         Ok(self.fleet.act(FleetAction::new(request, &facts, stage)?).await)
     }

@@ -164,7 +164,7 @@ fn reading<Query: JsonSchema, Answer: JsonSchema, T: 'static>(
 fn action(kind: &ActionKind) -> Entry {
     let operation = Operation {
         path: kind.route(),
-        role: kind.role(),
+        role: kind.least_role(),
         summary: kind.summary(),
         request: kind.body_schema(),
         answer: Some(("serve-order", ActionReply::json_schema)),
@@ -175,7 +175,7 @@ fn action(kind: &ActionKind) -> Entry {
 fn fleet_action(kind: ActionKind) -> Entry {
     let operation = Operation {
         path: kind.fleet_route(),
-        role: kind.role(),
+        role: kind.least_role(),
         summary: kind.summary(),
         request: fleet::body_schema(kind),
         answer: Some(("fleet-action", Reply::<FleetActionReply<'static>>::json_schema)),

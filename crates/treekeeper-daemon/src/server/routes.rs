@@ -25,7 +25,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
     let forms = ACTION_FORMS.into_iter().map(|act| {
         let methods = get(pages::orders::show_form).post(pages::orders::submit);
-        (act.address, AccessPolicy::Form(act.kind.role()), methods)
+        (act.address, AccessPolicy::Form(act.kind.least_role()), methods)
     });
     let fleet_forms = FORMS.into_iter().map(|form| {
         let methods = get(pages::fleet_forms::show_form).post(pages::fleet_forms::submit);

@@ -13,7 +13,7 @@ use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::{ClusterStatus, StatusInputs};
+use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
@@ -173,6 +173,11 @@ impl Handle {
     pub fn configure(&self, settings: Settings) {
         self.controls.settings.set(settings.of_core());
         self.settings.send_replace(settings);
+    }
+
+    /// Returns whether the last observation shows a pause of the hosts.
+    pub fn are_hosts_paused(&self) -> bool {
+        self.snapshot().report.has(Kind::HostsPaused)
     }
 
     /// Returns whether the configuration has `[solr]`.

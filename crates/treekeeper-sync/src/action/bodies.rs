@@ -84,6 +84,16 @@ pub struct ResumeBody {
     /// As --force.
     #[serde(default)]
     pub force: bool,
+    /// Only end a pause of the hosts, and never lift a stop. Without `version`, that needs only the operator role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pause_only: bool,
+}
+
+impl ResumeBody {
+    /// Returns whether the request can do no more than end a pause of the hosts.
+    pub fn only_ends_pause(&self) -> bool {
+        self.pause_only && self.version.is_none()
+    }
 }
 
 /// The body of `pause`. A pause whose time is over ends an earlier one.

@@ -133,6 +133,14 @@ pub struct ActionRequest {
 }
 
 impl ActionKind {
+    /// Returns the least role that may request the action in any form.
+    pub fn least_role(self) -> Role {
+        match self {
+            ActionKind::Resume => Role::Operator,
+            _ => self.role(),
+        }
+    }
+
     /// The actions that can run on a stage or on all clusters.
     pub const FLEET_ACTIONS: [ActionKind; 5] = [
         ActionKind::Stop,
@@ -201,7 +209,15 @@ impl Action {
             Action::Sync(sync) if sync.overrides.overrides_anything() || sync.revision.is_some() => {
                 Role::Admin
             }
+            Action::Resume(resume) if resume.only_ends_pause() => Role::Operator,
             _ => self.kind().role(),
+        }
+    }
+
+    /// Limits a resume of paused hosts to the end of that pause, if the caller's role permits no more.
+    pub fn limit_to_pause(&mut self, role: Role) {
+        if let Action::Resume(resume) = self {
+            resume.pause_only |= role < ActionKind::Resume.role();
         }
     }
 
@@ -266,6 +282,7 @@ impl fmt::Display for Action {
                 format!("heal{}", path.chain(commit).collect::<String>())
             }
             Action::Resume(ResumeBody {
+                pause_only: _,
                 version: Some(version),
                 force,
             }) => {

@@ -4,9 +4,10 @@ use std::ops::RangeInclusive;
 
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::pauses::Pauses;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{Intent, Phrase, RecordFault, Revision, Zxid, history, phrase};
+use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Revision, Zxid, history, phrase};
 
 use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};
@@ -43,8 +44,10 @@ pub struct Admission {
     pub last_loaded: Option<Revision>,
     /// Whether a daemon polls, which need not ask Solr again about a commit that is blocked.
     pub is_poll: bool,
-    /// Set for a daemon's own sync or heal.
+    /// Set for an operation that yields to pauses.
     pub automatic: Option<super::Automatic>,
+    /// For a command that yields to them, the pauses at its start. It reads them again under the lock.
+    pub pauses: Option<Observed<Pauses>>,
     /// Why a repair of the deployed commit is refused.
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.

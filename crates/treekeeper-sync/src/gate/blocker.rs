@@ -295,6 +295,10 @@ impl Blocker {
                 lift: LiftBlocker::FailedCommit,
                 ..
             }) => Code::FAILED_COMMIT,
+            Blocker::Withheld(Withheld {
+                lift: LiftBlocker::Pause,
+                ..
+            }) => Code::PAUSED,
             Blocker::Withheld(_) => Code::PROMOTION,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,

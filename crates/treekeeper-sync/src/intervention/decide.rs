@@ -47,6 +47,8 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
             stop(cluster, by, at, reason.as_deref(), Cause::Operator)
         }
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force, at),
+        Command::EndPause if is_stopped(cluster) => Decision::End(Ending::Refused(Refusal::NotOnlyPaused)),
+        Command::EndPause => resume(cluster, None, false, at),
         Command::Pause { reason } => pause(cluster, by, at, reason.as_deref()),
         Command::Unpin => unpin(cluster),
         // Put back a pin that a restore of the servers has lost, unless the state has caught up since.
@@ -285,7 +287,10 @@ fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>
     if is_stopped(cluster) {
         return Decision::End(Ending::Refused(Refusal::Stopped));
     }
-    if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Paused) {
+    // A version of False that another client has set holds no sync until it gets a note.
+    let can_note =
+        cluster.state.state().is_some() && cluster.are_hosts_paused() && cluster.pause_note().is_none();
+    if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Paused) && !can_note {
         return Decision::End(Ending::Paused);
     }
     let mut state = state_of(cluster);

@@ -1,7 +1,6 @@
 //! Step 4: the gates that need no tree. A plan only reports their blockers.
 
 use treekeeper_model::cluster::{ROSTER_PATH, RosterEntry};
-use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Intent, ZnodePath, utc};
 
 use super::evaluate::{Deployment, Evaluated, Subject};
@@ -69,7 +68,7 @@ pub fn check_commit(run: &mut Run<'_>, reading: &mut Reading<'_>, commit: &Evalu
     Err(End::with(Outcome::Refused(blockers)))
 }
 
-/// Ends a daemon's own sync or heal if a pause forbids it.
+/// Ends an operation that yields to pauses if one forbids it.
 pub async fn check_pauses(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
@@ -85,12 +84,7 @@ pub async fn check_pauses(
     let pauses = run.shell.read_pauses().await?;
     let commit = deployment.versions.deployed_revision();
     match automatic.refusal(&commit, &reading.cluster, &pauses) {
-        Some(why) => Err(Blocker::Withheld(Withheld {
-            commit,
-            why: why.to_owned().into(),
-            lift: LiftBlocker::Pause,
-        })
-        .into()),
+        Some(paused) => Err(Blocker::Withheld(paused).into()),
         None => Ok(()),
     }
 }
@@ -136,6 +130,12 @@ impl Deployment<'_> {
                 lift,
             });
         blockers.splice(..0, withheld.into_iter().chain(unguarded).map(Blocker::Withheld));
+        if let Some(automatic) = &self.options.admission.automatic
+            && let Some(pauses) = &self.options.admission.pauses
+        {
+            let paused = automatic.refusal(&self.target.revision, self.cluster, pauses);
+            blockers.splice(..0, paused.map(Blocker::Withheld));
+        }
         if self.options.reverts.is_some() && blockers.is_empty() {
             blockers.extend(gate::replaced_before_heal(self.cluster, self.target).map(Blocker::Withheld));
         }

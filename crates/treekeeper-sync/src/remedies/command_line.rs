@@ -19,7 +19,7 @@ impl Action {
             },
             Action::Rollback(rollback) => named.with(short_version(&rollback.target)),
             Action::Stop | Action::Unpin => named,
-            Action::Resume(ResumeBody { version, force }) => named
+            Action::Resume(ResumeBody { version, force, .. }) => named
                 .with_all(version.as_deref().map(short_version))
                 .with_all(force.then_some("--force")),
             Action::Pause(PauseBody(hold)) => of_hold(hold),

@@ -22,13 +22,13 @@ const HEADINGS: [(&str, &str); 5] = [
         "Drift",
         "repair on-drift overwrite no-backup drift rescan stale-max",
     ),
-    ("Waiting", "lock-wait wait wait-timeout"),
+    ("Waiting", "lock-wait wait wait-timeout no-wait"),
     (
         "Overrides",
         "force allow-delete take-over allow-rewind adopt prune-roots remove-configset allow-reindex \
          drop-reload outside-stages",
     ),
-    ("Server", "server token-file server-ca no-wait"),
+    ("Server", "server token-file server-ca"),
 ];
 
 /// The commands with many flags, and those of them that `-h` shows.

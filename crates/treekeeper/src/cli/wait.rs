@@ -138,6 +138,18 @@ impl WaitArgs {
         {
             say::lines(&recovery(ended).lines);
         }
+
+        // A pause holds new commits, and not the verdict on the deployed one.
+        if exit == Exit::Paused
+            && let Ok(Some(ended)) =
+                block_on(async |cancel| service.await_deployed(self.wait_timeout, &cancel).await)
+            && matches!(ended.exit, Exit::Done | Exit::Unhealthy)
+        {
+            say::lines(&ended.lines);
+            if ended.exit == Exit::Unhealthy {
+                return Exit::Unhealthy;
+            }
+        }
         exit
     }
 

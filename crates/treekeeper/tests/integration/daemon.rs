@@ -155,6 +155,7 @@ fn in_an_hour() -> Timestamp {
 }
 
 const RESUME: Action = Action::Resume(ResumeBody {
+    pause_only: false,
     version: None,
     force: false,
 });

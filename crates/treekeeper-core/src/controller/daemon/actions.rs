@@ -162,6 +162,8 @@ impl<P: Process> Daemon<P> {
         // An abort that came too late to prevent the sync does not count.
         self.was_aborted &= !receipt.is_some_and(|it| it.outcome.is_success());
         match receipt {
+            // The status shows the pause itself, and the commit as pending.
+            Some(receipt) if receipt.has_yielded_to_pause() => self.resolve_newest(cancel).await,
             Some(receipt) if !matches!(request.action, Action::Restore(_)) => {
                 self.note_sync(receipt, began, SyncOrigin::Requested, choice, cancel)
                     .await;

@@ -50,9 +50,12 @@ impl Conclusion {
         Conclusion {
             state: match exit {
                 Exit::Done => ActionState::Succeeded,
-                Exit::Refused | Exit::NotConverged | Exit::Stopped | Exit::LockHeld | Exit::Stale => {
-                    ActionState::Refused
-                }
+                Exit::Refused
+                | Exit::NotConverged
+                | Exit::Stopped
+                | Exit::LockHeld
+                | Exit::Stale
+                | Exit::Paused => ActionState::Refused,
                 Exit::Unknown => ActionState::Unknown,
                 _ => ActionState::Failed,
             },

@@ -19,8 +19,8 @@ use crate::report::reply::{Messages, Reply};
 const HOSTS_LISTED_MAX: usize = 10;
 
 /// The text about a pause.
-const PAUSED: &str = "Paused: hosts will not deploy until the next sync or `treekeeper \
-     resume`.";
+const PAUSED: &str =
+    "Paused: hosts will not deploy until `treekeeper resume`, or a sync that names its commit.";
 
 /// An intervention, as JSON output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

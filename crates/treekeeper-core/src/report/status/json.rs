@@ -176,7 +176,7 @@ struct ReadingReport {
     stopped: bool,
     /// The record of the stop, if there is one.
     stop: Option<StopReport>,
-    /// Whether host deploys are paused until the next sync.
+    /// Whether host deploys are paused.
     paused: bool,
     /// The temporary pauses of automatic syncs and self-healing.
     pauses: Vec<Pause>,
@@ -550,7 +550,7 @@ impl HoldReport {
         let (kind, text) = match condition {
             Condition::Stopped(Some(note)) => ("stop", phrase!("ALL STOP by {}", note.by)),
             Condition::Stopped(None) => ("stop", "ALL STOP".into()),
-            Condition::HostsPaused => ("hosts", "the hosts, until the next sync".into()),
+            Condition::HostsPaused => ("hosts", "the hosts".into()),
             Condition::Pinned(pin) => ("pin", pin.reported()),
             Condition::SyncsPaused(pause) => ("sync", pause.line()),
             Condition::HealingPaused(pause) => ("heal", pause.line()),

@@ -15,7 +15,13 @@ pub fn lifting(hold: &Condition) -> Option<Step> {
     let resume = Action::Resume(ResumeBody::default());
     let (text, action) = match hold {
         Condition::Stopped(_) => ("once the cause is resolved, lift the stop", resume),
-        Condition::HostsPaused => ("end the pause of host deploys", resume),
+        Condition::HostsPaused => {
+            let body = ResumeBody {
+                pause_only: true,
+                ..ResumeBody::default()
+            };
+            ("end the pause of host deploys", Action::Resume(body))
+        }
         Condition::Pinned(_) => return Some(safe_steps::unpin()),
         Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => return Some(end_of(pause)),
         _ => return None,

@@ -108,7 +108,7 @@ fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
 fn release(kind: StepKind, commit: &Revision) -> Step {
     let resume = ResumeBody {
         version: Some(commit.to_string()),
-        force: false,
+        ..ResumeBody::default()
     };
     Step::new(
         kind,

@@ -106,7 +106,7 @@ impl Situation<'_> {
 
     /// Returns the sync that a plan has shown, with its consequences; `None` if it would keep a failure.
     ///
-    /// A sync with overrides names its commit instead of `object`.
+    /// A sync with overrides, or during a pause, names its commit instead of `object`.
     fn sync_of(&self, planned: &Attempt, verb: &str, object: &str) -> Option<Step> {
         if !self.may_fix(planned) {
             return None;
@@ -116,8 +116,11 @@ impl Situation<'_> {
             .clone()
             .filter(|it| it.overrides != Overrides::default());
         let overwrites_unasked = with_overrides.is_none() && planned.plan.as_ref()?.destroys_other_data;
+        let is_paused = self.has(Kind::SyncsPaused) || self.has(Kind::HostsPaused);
         let mut step = match with_overrides {
             Some(command) => command.step(Decide, verb),
+            // A sync that names no commit would obey the pause.
+            None if is_paused => planned.requested.clone()?.step(Decide, verb),
             None => plain_sync(&format!("{verb} {object}")),
         };
 
@@ -127,6 +130,9 @@ impl Situation<'_> {
         }
         if self.has(Kind::HostsPaused) {
             step = step.which("ends the pause of host deploys");
+        }
+        if self.has(Kind::SyncsPaused) {
+            step = step.which("overrides the pause of automatic syncs");
         }
         if overwrites_unasked {
             step = step.which(OVERWRITES);

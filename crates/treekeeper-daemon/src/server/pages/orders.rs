@@ -321,6 +321,9 @@ pub(crate) async fn show_form(
     // The overrides of a sync determine its title and its role.
     let review = outline.as_ref().and_then(|outline| outline.review.as_ref());
     let mut role = act.kind.role();
+    if params.commit.is_empty() && context.handle.are_hosts_paused() {
+        role = act.kind.least_role();
+    }
     if let Some(review) = review
         && act.kind == ActionKind::Sync
     {

@@ -282,7 +282,7 @@ impl Receipt {
             }
     }
 
-    /// Returns whether a daemon's own sync or heal has ended because of a new pause.
+    /// Returns whether the operation has ended because of a pause.
     pub fn has_yielded_to_pause(&self) -> bool {
         self.found_blockers()
             .iter()

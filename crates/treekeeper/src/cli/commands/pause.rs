@@ -16,7 +16,7 @@ use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
 const EXAMPLES: &str = "Examples:
-  # Pause host deploys until the next sync
+  # Pause host deploys until you resume
   treekeeper pause
   # Pause automatic syncs for two hours
   treekeeper pause --sync --until 2h
@@ -27,12 +27,14 @@ const EXAMPLES: &str = "Examples:
 
 /// Pause host deploys, automatic syncs or self-healing
 ///
-/// By default, this command pauses host deploys, by setting the version in /hosts to False. The next sync
-/// ends the pause, and does not wait for the hosts to converge.
+/// By default, this command pauses host deploys, by setting the version in /hosts to False. `resume` ends
+/// the pause, and so does a sync that names its commit, without waiting for the hosts to converge.
 ///
-/// With --sync or --heal, the command instead pauses automatic syncs or self-healing in every daemon that
-/// serves the cluster. Such a pause expires automatically, and does not block `treekeeper sync`. A new pause
-/// replaces only your own earlier pause. If there are several pauses, the longest applies.
+/// With --sync or --heal, the command instead pauses automatic syncs or self-healing. Such a pause expires
+/// automatically. A new pause replaces only your own earlier pause. If there are several pauses, the longest
+/// applies.
+///
+/// During a pause of the hosts or of automatic syncs, a sync that names no commit exits with 10.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct PauseArgs {

@@ -48,6 +48,7 @@ pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
         None => Action::Resume(ResumeBody {
             version: options.version.clone(),
             force: options.force,
+            pause_only: false,
         }),
     };
     options

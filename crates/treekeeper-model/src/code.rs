@@ -259,6 +259,8 @@ codes! {
     UNLOADABLE = "TK1035";
     /// A pause holds a sync that names no commit.
     PAUSED = "TK1036";
+    /// ZooKeeper holds an older state than this machine has seen.
+    RESTORED = "TK1037";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

@@ -108,6 +108,8 @@ pub enum LiftBlocker {
     Turn,
     /// The cluster belongs to a stage that the configuration lacks.
     OutsideStages,
+    /// A restore of ZooKeeper that no operator has accepted.
+    Restored,
     /// The cluster has recorded safeguards that the configuration lacks, and whether a daemon serves it.
     Safeguards { has_daemon: bool },
     /// The pauses of this other cluster may contain a stop, and cannot be read.

@@ -11,6 +11,7 @@ mod convergence;
 mod host_failure;
 mod hosts;
 mod pauses;
+mod restore;
 #[cfg(test)]
 mod tests;
 mod undone;
@@ -35,6 +36,7 @@ pub use convergence::{ConvergenceState, HostConvergence};
 pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
+pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
 pub use undone::{ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
 

@@ -2,7 +2,7 @@
 
 use treekeeper_core::promotion::OnFailure;
 use treekeeper_model::safeguards::Safeguards;
-use treekeeper_sync::operation::{Context, Hook, Operation, Outcome, Receipt};
+use treekeeper_sync::operation::{Context, Hook, Operation, Receipt};
 
 use super::hooks::HookEnvironment;
 use super::policy::SyncPolicy;
@@ -68,11 +68,12 @@ impl Syncer {
 
     /// Records the receipt's generation, and adds a warning if the cluster was rewound since an earlier command.
     pub fn remember(&self, receipt: &mut Receipt) {
+        let is_sync = receipt.revision.is_some() && receipt.follow_up.sync_id.is_some();
         // A daemon on this machine may already have recorded the operation's own write.
         let origin = if receipt.generation >= Some(receipt.known_generation) {
             GenerationOrigin::Current
-        } else if matches!(receipt.outcome, Outcome::Applied) {
-            GenerationOrigin::Written
+        } else if is_sync && receipt.outcome.is_success() {
+            GenerationOrigin::Synced
         } else {
             GenerationOrigin::Read
         };

@@ -372,8 +372,6 @@ async fn large_requests(bytes: usize, options: &SessionOptions, product: Product
 fn restore_warning(subject: &DoctorOptions<'_>, observation: &ReadingWithRecords) -> Option<String> {
     let memory = subject.memory.as_ref()?;
     let generation = observation.cluster.state.state()?.generation;
-    if let Ok(Some(rewind)) = observation.records.rewind.known() {
-        memory.note_restore(rewind, generation);
-    }
+    memory.seen_generations(&observation.records);
     memory.note_generation(generation, GenerationOrigin::Read)
 }

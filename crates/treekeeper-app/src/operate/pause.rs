@@ -21,7 +21,7 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
         reason: pause.reason.as_deref().map(masked_text),
         ..pause.clone()
     };
-    let before = update(session, |kept| kept.with(pause.clone(), now)).await?;
+    let before = update(session, |kept| kept.with(pause.clone(), now).counting(pause)).await?;
     let after = before.with(pause.clone(), now);
 
     if pause.hold.until().is_some_and(|until| until <= now) {

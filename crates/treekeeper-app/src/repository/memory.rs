@@ -7,16 +7,21 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
+use jiff::Timestamp;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use treekeeper_core::controller::LastState;
+use treekeeper_core::observation::Records;
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::rewind::Rewind;
+use treekeeper_sync::gate::SeenGenerations;
 
 use crate::files::private_file::replace;
 
 /// The size limit of the file. A larger file was not written by treekeeper.
 const BYTES_MAX: u64 = 1 << 20;
+
+/// How many records of restores are remembered; a backup is rarely older than that many restores.
+const ANSWERS_MAX: usize = 16;
 
 /// The first words of the warning of a restore.
 pub const REWOUND_WARNING: &str = "history rewound";
@@ -36,10 +41,27 @@ pub struct GenerationRecord {
 pub enum GenerationOrigin {
     /// The generation was not older than the record when the command began.
     Current,
-    /// The command has only read the state.
+    /// The command has only read the state, or made an edit.
     Read,
-    /// The command has applied a plan.
-    Written,
+    /// The command was a sync or a rollback, and has succeeded.
+    Synced,
+}
+
+/// What a machine knows of the restores of one cluster.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Restores {
+    /// The records of daemons that it has seen, each by its time, newest last.
+    answered: Vec<Timestamp>,
+    /// The restore that keeps it from syncing.
+    noticed: Option<NoticedRestore>,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct NoticedRestore {
+    generation: u64,
+    /// The cluster's count of `resume --sync`.
+    resumes: Option<u64>,
 }
 
 impl GenerationRecord {
@@ -63,16 +85,17 @@ impl GenerationRecord {
 
     /// Records the generation of the state that was read, and returns a warning if a later generation was seen before.
     ///
-    /// The warning repeats until a sync has written a new state, or a daemon has recorded the restore. If the file can't be read or written, only the warning
-    /// is lost.
+    /// The warning repeats until a sync has succeeded, or the restore is answered. Without a usable file, no restore is
+    /// noticed.
     pub fn note_generation(&self, generation: u64, origin: GenerationOrigin) -> Option<String> {
         let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
         let went_back = 0 < generation && generation < before && origin != GenerationOrigin::Current;
-        if generation > before || (generation < before && origin == GenerationOrigin::Written) {
+        if generation > before || (generation < before && origin == GenerationOrigin::Synced) {
             seen.insert(self.cluster.clone(), generation);
             write(&self.file, &seen);
+            self.update_restores(|restores| restores.noticed.take().is_some());
         }
         went_back.then(|| {
             format!(
@@ -82,11 +105,49 @@ impl GenerationRecord {
         })
     }
 
-    /// Goes back to the cluster's generation if a daemon has noticed a restore since this machine saw a later one.
-    pub fn note_restore(&self, rewind: &Rewind, generation: u64) {
-        let written = fs::metadata(&self.file).and_then(|metadata| metadata.modified());
-        if generation > 0 && written.is_ok_and(|written| written <= rewind.noticed_at.into()) {
-            self.note_generation(generation, GenerationOrigin::Written);
+    /// Returns the generations that this machine has seen. It forgets them first if a daemon has recorded a restore,
+    /// or an operator has accepted the noticed one, since it last read the records.
+    pub fn seen_generations(&self, records: &Records) -> SeenGenerations {
+        let rewind = records.rewind.known().ok().and_then(Option::as_ref);
+        let answer = rewind
+            .filter(|rewind| rewind.has_paused())
+            .map(|rewind| rewind.noticed_at);
+        let is_new_answer = self.update_restores(|restores| {
+            let new = answer.filter(|answer| !restores.answered.contains(answer));
+            restores.answered.extend(new);
+            restores
+                .answered
+                .drain(..restores.answered.len().saturating_sub(ANSWERS_MAX));
+            new.is_some()
+        });
+
+        let resumes = records.pauses.partial().and_then(|pauses| pauses.resumes);
+        let is_resumed = self
+            .restores()
+            .noticed
+            .is_some_and(|noticed| resumes > noticed.resumes);
+        if is_new_answer || is_resumed {
+            self.accept_restore();
+        }
+        SeenGenerations {
+            highest: self.last_generation(),
+            restored: self.restores().noticed.map(|noticed| noticed.generation),
+        }
+    }
+
+    /// Remembers a restore, so that a later sync or `resume --sync` on any machine accepts it.
+    pub fn notice_restore(&self, generation: u64, records: &Records) {
+        let resumes = records.pauses.partial().and_then(|pauses| pauses.resumes);
+        self.update_restores(|restores| {
+            restores.noticed = Some(NoticedRestore { generation, resumes });
+            true
+        });
+    }
+
+    /// Forgets every generation but the first, so that the cluster's present one is no sign of a restore.
+    pub fn accept_restore(&self) {
+        if self.was_synced() {
+            self.note_generation(1, GenerationOrigin::Synced);
         }
     }
 
@@ -122,6 +183,28 @@ impl GenerationRecord {
         let mut all = read(&self.daemon_file());
         all.insert(self.cluster.clone(), state.clone());
         write(&self.daemon_file(), &all);
+    }
+
+    fn restores(&self) -> Restores {
+        read(&self.restores_file())
+            .remove(&self.cluster)
+            .unwrap_or_default()
+    }
+
+    /// Applies `change`, which returns whether it has changed anything, and returns that.
+    fn update_restores(&self, change: impl FnOnce(&mut Restores) -> bool) -> bool {
+        let mut all = read(&self.restores_file());
+        let is_changed = change(all.entry(self.cluster.clone()).or_default());
+        if is_changed {
+            write(&self.restores_file(), &all);
+        }
+        is_changed
+    }
+
+    fn restores_file(&self) -> PathBuf {
+        let mut file = self.file.clone();
+        file.as_mut_os_string().push(".restores.json");
+        file
     }
 
     fn daemon_file(&self) -> PathBuf {
@@ -177,7 +260,7 @@ mod tests {
         let mirror = place.path().join("mirror");
         let one = GenerationRecord::beside(&mirror, "zk1/a");
         let other = GenerationRecord::beside(&mirror, "zk1/b");
-        assert_eq!(one.note_generation(3, GenerationOrigin::Written), None);
+        assert_eq!(one.note_generation(3, GenerationOrigin::Synced), None);
         assert_eq!(one.note_generation(7, GenerationOrigin::Read), None);
         assert_eq!(
             other.note_generation(1, GenerationOrigin::Read),
@@ -187,10 +270,10 @@ mod tests {
         for _ in 0..2 {
             assert!(one.note_generation(4, GenerationOrigin::Read).is_some());
         }
-        assert!(one.note_generation(4, GenerationOrigin::Written).is_some());
+        assert!(one.note_generation(4, GenerationOrigin::Synced).is_some());
         assert_eq!(one.note_generation(4, GenerationOrigin::Read), None);
         assert_eq!(
-            one.note_generation(0, GenerationOrigin::Written),
+            one.note_generation(0, GenerationOrigin::Synced),
             None,
             "a new cluster at the same address"
         );

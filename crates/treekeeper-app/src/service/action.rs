@@ -208,9 +208,15 @@ impl ClusterService {
             // The remaining actions only write treekeeper's own znodes. After a cancellation, they get a
             // grace period to learn the outcome.
             action => {
-                return Tokio
+                let written = Tokio
                     .with_cancel_grace(run.cancel, write(action, by, reason, session))
-                    .await;
+                    .await?;
+                if action.resumes_syncs()
+                    && let Some(memory) = self.memory()
+                {
+                    memory.accept_restore();
+                }
+                return Ok(written);
             }
         };
         service.intervene(intervention, run).await

@@ -10,16 +10,16 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{ServiceRules, SyncRequest};
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
+use treekeeper_core::observation::Records;
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::GitFailure;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
-use treekeeper_model::rewind::Rewind;
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
-use treekeeper_sync::gate::Recurrence;
+use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Depth, Event, Failure, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::solr::CatchUp;
@@ -136,9 +136,15 @@ impl Service for ClusterService {
         }
     }
 
-    fn note_restore(&self, rewind: &Rewind, generation: u64) {
-        if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
-            memory.note_restore(rewind, generation);
+    fn seen_generations(&self, records: &Records) -> SeenGenerations {
+        self.memory()
+            .map(|memory| memory.seen_generations(records))
+            .unwrap_or_default()
+    }
+
+    fn notice_restore(&self, generation: u64, records: &Records) {
+        if let Some(memory) = self.memory() {
+            memory.notice_restore(generation, records);
         }
     }
 
@@ -335,7 +341,7 @@ impl ClusterService {
         })
     }
 
-    fn memory(&self) -> Option<&GenerationRecord> {
+    pub(super) fn memory(&self) -> Option<&GenerationRecord> {
         self.syncer.as_ref().ok()?.memory.as_ref()
     }
 

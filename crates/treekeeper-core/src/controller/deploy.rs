@@ -9,7 +9,7 @@ use treekeeper_sync::remedies::{self, Command};
 
 use super::admit::{Admitted, admit};
 use super::connection::{ClusterClient, Connection};
-use super::operate::{Backlog, finish, finish_forced, operate};
+use super::operate::{Backlog, finish, finish_forced, may_be_outdated, operate};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::store::{ledger, records, status};
@@ -40,7 +40,6 @@ pub async fn sync<S: Service>(
         facts,
         records,
     } = Box::pin(admit(service, request, trigger, run)).await?;
-    let task = Task::Sync(request, &clearance);
     if request.intent == Intent::Rollback {
         let mut receipt = Box::pin(roll_back(service, request, &clearance, run)).await;
         receipt
@@ -56,7 +55,7 @@ pub async fn sync<S: Service>(
 
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
     // The cluster then records the safeguards of this configuration.
-    let mut receipt = Box::pin(service.drive(task, run)).await;
+    let mut receipt = Box::pin(drive(service, request, trigger, (&clearance, &records), run)).await;
     receipt.has_verdicts = records.has_verdicts(&rules);
     if let Some((former, branch)) = &receipt.branch_change {
         receipt.warnings.push(remedies::new_branch(former, branch));
@@ -124,6 +123,32 @@ pub async fn sync<S: Service>(
         Box::pin(watch.conclude(run.connection, &mut receipt)).await;
     }
     Ok(receipt)
+}
+
+/// Runs the operation of a sync. A command that names no commit is refused if this machine notices a restore of
+/// ZooKeeper; a daemon pauses the cluster instead.
+async fn drive<S: Service>(
+    service: &S,
+    request: &SyncRequest,
+    trigger: &Trigger,
+    (clearance, records): (&Clearance, &Records),
+    run: &mut Run<'_, S>,
+) -> Receipt {
+    let seen = service.seen_generations(records);
+    let mut clearance = clearance.clone();
+    if matches!(trigger, Trigger::Command | Trigger::Status(_)) && request.names_no_commit() {
+        clearance.gates.seen = seen;
+    }
+
+    let mut receipt = service.drive(Task::Sync(request, &clearance), run).await;
+    // A server that lags behind the leader also shows an older state.
+    if receipt.restored_generation().is_some() && may_be_outdated(service, &receipt, run).await {
+        receipt = service.drive(Task::Sync(request, &clearance), run).await;
+    }
+    if let Some(generation) = receipt.restored_generation() {
+        service.notice_restore(generation, records);
+    }
+    receipt
 }
 
 /// Returns whether a command has to give the verdict on its commit.

@@ -37,8 +37,9 @@ pub async fn operate<S: Service>(
 /// Runs the follow-up steps of an operation.
 pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Backlog, run: &Run<'_, S>) {
     Box::pin(audit_allowances(service, receipt, run)).await;
-    Box::pin(note_recorded_restore(service, receipt, run)).await;
-    if !may_be_outdated(service, receipt, run).await {
+    Box::pin(note_answered_restore(service, receipt, run)).await;
+    // A refusal for a restore needs no warning of it.
+    if receipt.restored_generation().is_none() && !may_be_outdated(service, receipt, run).await {
         service.remember(receipt);
     }
 
@@ -47,22 +48,19 @@ pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Bac
     }
 }
 
-/// Ends this machine's warning of a restore once a daemon has recorded that restore, which the status then reports.
-async fn note_recorded_restore<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
-    let Some(generation) = older_generation(service, receipt) else {
+/// Ends this machine's warning of a restore once that is answered. The status reports the answer of a daemon.
+async fn note_answered_restore<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
+    if older_generation(service, receipt).is_none() {
         return;
-    };
+    }
     let read = records::read(run.connection.session());
-    if let Some(Ok(records)) = service.runtime().until_cancelled(run.cancel, read).await
-        && let Ok(Some(rewind)) = records.rewind.known()
-        && rewind.has_paused()
-    {
-        service.note_restore(rewind, generation);
+    if let Some(Ok(records)) = service.runtime().until_cancelled(run.cancel, read).await {
+        service.seen_generations(&records);
     }
 }
 
 /// Returns whether an operation may have read an older generation only because another process has synced since.
-async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
+pub(super) async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
     if older_generation(service, receipt).is_none() || matches!(receipt.outcome, Outcome::Applied) {
         return false;
     }

@@ -7,11 +7,10 @@ use std::time::Duration;
 use futures_util::Stream;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
-use treekeeper_model::rewind::Rewind;
 use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 use treekeeper_model::{OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
-use treekeeper_sync::gate::{Automatic, Recurrence};
+use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
 use treekeeper_sync::intervention;
 use treekeeper_sync::operation::{Event, Failure, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::DriftFingerprint;
@@ -22,6 +21,7 @@ use super::last_state::LastState;
 use super::runtime::Runtime;
 use super::written::Written;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
+use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{Comparison, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
@@ -81,8 +81,14 @@ pub trait Service: Clone {
         0
     }
 
-    /// Forgets the later generations that this machine has seen before a daemon noticed a restore.
-    fn note_restore(&self, _rewind: &Rewind, _generation: u64) {}
+    /// Returns the generations that this machine has seen, without those before a restore that the records show as
+    /// answered: by a daemon, or by `resume --sync`.
+    fn seen_generations(&self, _records: &Records) -> SeenGenerations {
+        SeenGenerations::default()
+    }
+
+    /// Remembers that this machine has noticed a restore, at this generation and with these records.
+    fn notice_restore(&self, _generation: u64, _records: &Records) {}
 
     /// Returns the state that a daemon on this machine has stored last.
     fn last_state(&self) -> LastState {

@@ -95,6 +95,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         Blocker::Conflict(conflicts) => conflicts.sides.clone(),
         Blocker::Vetoed { output, .. } => output.clone(),
         Blocker::NotConverged { .. }
+        | Blocker::Restored { .. }
         | Blocker::UnreadHosts { .. }
         | Blocker::Absent(_)
         | Blocker::Acl { .. }

@@ -58,6 +58,9 @@ pub struct Pauses {
     /// At most one record for each cluster of the fleet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stops: Vec<FleetStop>,
+    /// Counts `resume --sync`, which also accepts a restore of ZooKeeper on the machines that have noticed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resumes: Option<u64>,
 }
 
 impl Hold {
@@ -180,6 +183,14 @@ impl Pause {
 }
 
 impl Pauses {
+    /// Counts the end of the pauses of automatic syncs, if `pause` is that.
+    pub fn counting(mut self, pause: &Pause) -> Pauses {
+        if matches!(pause.hold, Hold::Sync { until } if until.is_zero()) {
+            self.resumes = Some(self.resumes.unwrap_or(0).saturating_add(1));
+        }
+        self
+    }
+
     /// Returns the data to store.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it is plain JSON"))

@@ -196,6 +196,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             }
             // Protection can't be lifted by a grant, and a pin is up to the operator.
             Blocker::Pinned { .. }
+            | Blocker::Restored { .. }
             | Blocker::Protected { .. }
             | Blocker::ConfigsetInUse(_)
             | Blocker::BreaksIndex(_)

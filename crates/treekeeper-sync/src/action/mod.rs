@@ -221,6 +221,11 @@ impl Action {
         }
     }
 
+    /// Returns whether the action is `resume --sync`.
+    pub fn resumes_syncs(&self) -> bool {
+        matches!(self, Action::Pause(PauseBody(Hold::Sync { until })) if until.is_zero())
+    }
+
     /// Returns whether the action takes the cluster lock; of several daemons, only the leader runs such an action.
     pub fn takes_lock(&self) -> bool {
         matches!(

@@ -48,6 +48,8 @@ pub struct Admission {
     pub automatic: Option<super::Automatic>,
     /// For a command that yields to them, the pauses at its start. It reads them again under the lock.
     pub pauses: Option<Observed<Pauses>>,
+    /// For a command that names no commit, what its machine has seen of the cluster.
+    pub seen: super::SeenGenerations,
     /// Why a repair of the deployed commit is refused.
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.

@@ -26,6 +26,12 @@ pub enum Blocker {
         /// The hosts that report an error, as far as they were read.
         hosts: Vec<FailingHost>,
     },
+    /// The state is older than one that this machine has seen.
+    #[error(
+        "ZooKeeper seems restored from an older copy: the cluster was at generation {seen} and is now at \
+         {generation}"
+    )]
+    Restored { seen: u64, generation: u64 },
     /// A host has not reached the version that it should run.
     #[error("host {host} has not converged ({} -> {expected})", shown(actual.as_ref()))]
     NotConverged {
@@ -277,6 +283,7 @@ impl Blocker {
         match self {
             Blocker::Stopped { .. } => Code::STOPPED,
             Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } => Code::NOT_CONVERGED,
+            Blocker::Restored { .. } => Code::RESTORED,
             Blocker::Absent(_) => Code::MISSING_HOSTS,
             Blocker::History { .. } | Blocker::Rewritten { .. } => Code::HISTORY,
             Blocker::OtherRepository { .. } => Code::OTHER_REPOSITORY,
@@ -354,6 +361,7 @@ impl Blocker {
     pub fn lift(&self) -> LiftBlocker {
         match self {
             Blocker::Stopped { .. } => LiftBlocker::Stop,
+            Blocker::Restored { .. } => LiftBlocker::Restored,
             Blocker::NotConverged { actual: None, .. } => LiftBlocker::SilentHosts,
             Blocker::NotConverged { .. } => LiftBlocker::Convergence,
             Blocker::UnreadHosts { .. } => LiftBlocker::UnreadHosts,

@@ -1,14 +1,14 @@
 //! The steps that remove the cause of each blocker: inspect, wait or fix. `sync_command` has the overrides.
 
 use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
-use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::pauses::{Hold, PAUSES_PATH};
 use treekeeper_model::protect::ProtectedBy;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Revision, ZnodePath, printable, shell_word};
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
-use crate::action::{Action, CommitBody, GrantBody, Step, StepAction, StepKind, Subject};
+use crate::action::{Action, CommitBody, GrantBody, PauseBody, Step, StepAction, StepKind, Subject};
 
 /// Returns the steps that remove the cause of a blocker, the safest first. There is at least one.
 pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
@@ -25,6 +25,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
                 Subject::Status,
             )];
         }
+        LiftBlocker::Restored => return after_restore(command),
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
         LiftBlocker::Drift => return vec![show_drift(), capture(&[], true)],
@@ -222,6 +223,24 @@ fn grant(stage: &str, commit: &Revision) -> GrantBody {
         stage: stage.to_owned(),
         commit: commit.to_string(),
     }
+}
+
+fn after_restore(command: Command) -> Vec<Step> {
+    let plan = if command == Command::Plan {
+        "this plan"
+    } else {
+        "`treekeeper plan`"
+    };
+    let review = format!("review {plan}, and revert any commit that had failed or was rolled back");
+    let resume = Action::Pause(PauseBody(Hold::Sync {
+        until: jiff::Timestamp::UNIX_EPOCH,
+    }));
+    vec![
+        Step::new(StepKind::Decide, review),
+        Step::new(StepKind::Decide, "then accept the restore")
+            .running(resume)
+            .which("lets the next sync deploy the newest commit"),
+    ]
 }
 
 fn safeguards(has_daemon: bool, command: Command) -> &'static str {

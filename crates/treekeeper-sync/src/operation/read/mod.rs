@@ -88,7 +88,7 @@ impl Reading<'_> {
         }
     }
 
-    /// Ends the operation if ALL STOP holds; under `--force` (or in a plan) only reports it.
+    /// Ends the operation if ALL STOP holds or the cluster was restored. A plan only reports both, and `--force` a stop.
     fn check_stop(&self, run: &mut Run<'_>) -> Result<(), End> {
         let cluster = &self.cluster;
         let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
@@ -105,9 +105,10 @@ impl Reading<'_> {
                 hosts: Vec::new(),
             });
         let blocker = gate::stopped(cluster, &self.policy, self.stop_seen).or(stored);
+        let restored = self.operation.options.admission.seen.blocker(cluster);
 
         if self.operation.options.mode == Mode::Plan {
-            run.receipt.blockers.extend(blocker);
+            run.receipt.blockers.extend(blocker.into_iter().chain(restored));
             return Ok(());
         }
         // A stop that `--force` overrides is logged only once; one that ends the operation always is.
@@ -115,7 +116,7 @@ impl Reading<'_> {
             run.logged.stop = true;
             run.shell.log(Event::AllStop);
         }
-        blocker.map_or(Ok(()), |blocker| Err(blocker.into()))
+        blocker.or(restored).map_or(Ok(()), |blocker| Err(blocker.into()))
     }
 
     /// Restores the grants that an operator gave for this commit before a sync of it was interrupted.

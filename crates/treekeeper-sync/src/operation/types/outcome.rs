@@ -289,6 +289,14 @@ impl Receipt {
             .any(|blocker| blocker.lift() == LiftBlocker::Pause)
     }
 
+    /// Returns the cluster's generation, if a restore of ZooKeeper has blocked the operation.
+    pub fn restored_generation(&self) -> Option<u64> {
+        self.found_blockers().iter().find_map(|blocker| match blocker {
+            Blocker::Restored { generation, .. } => Some(*generation),
+            _ => None,
+        })
+    }
+
     /// Adds a warning unless an earlier plan of the same operation has added it.
     pub fn warn_once(&mut self, warning: String) {
         if !self.warnings.contains(&warning) {

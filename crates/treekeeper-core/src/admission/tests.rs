@@ -13,7 +13,7 @@ const MANUAL: &str = include_str!("../../../../docs/reference/gates.md");
 
 type Situation = fn(&mut Evidence);
 
-const SITUATIONS: [(&str, Situation); 8] = [
+const SITUATIONS: [(&str, Situation); 9] = [
     ("stage", |evidence| {
         Arc::make_mut(&mut facts(evidence).stages)[0].needs_approval = true
     }),
@@ -36,6 +36,10 @@ const SITUATIONS: [(&str, Situation); 8] = [
     ("recorded stage", |evidence| {
         store_ledger(evidence, json!({ "stage": evidence.rules.stage }));
         leave_fleet(evidence);
+    }),
+    ("safeguard", |evidence| {
+        let record = json!({ "safeguards": [{ "name": "solr", "by": "ci" }] });
+        evidence.records.safeguards = Observed::Known(serde_json::from_value(record).unwrap());
     }),
 ];
 
@@ -244,7 +248,8 @@ fn is_blocked(request: &SyncRequest, clearance: &Clearance) -> bool {
         meaning: Meaning::new("", Overlay::Merge),
         relation: Some((relation, commit('1'))),
     };
-    clearance.gates.stored_stop.is_some()
+    clearance.gates.unguarded.is_some()
+        || clearance.gates.stored_stop.is_some()
         || clearance
             .gates
             .refusal(&cluster, &target, request.intent, &[], || None)

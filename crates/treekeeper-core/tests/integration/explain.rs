@@ -285,7 +285,9 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Vetoed { .. } => "before-sync",
         Blocker::Acl { .. } => "acl-rule",
         Blocker::Withheld(withheld) if withheld.lift == LiftBlocker::FailedCommit => "failed-commit",
+        Blocker::Withheld(withheld) if withheld.lift == LiftBlocker::Pause => "paused",
         Blocker::Withheld(_) => "promotion",
+        Blocker::Restored { .. } => "restored",
     }
 }
 
@@ -338,6 +340,15 @@ fn catalog_examples_match_the_actual_refusal_messages() {
             true,
         ),
         withheld("it has not passed stage dev", false),
+        Blocker::Withheld(treekeeper_sync::gate::Withheld {
+            commit: revision("2815"),
+            why: "host deploys are paused".into(),
+            lift: LiftBlocker::Pause,
+        }),
+        Blocker::Restored {
+            seen: 7,
+            generation: 4,
+        },
         Blocker::Vetoed {
             program: "/usr/local/bin/check-plan".to_owned(),
             how: "failed with exit status: 1".to_owned(),

@@ -201,6 +201,11 @@ fn health_reference_examples_behave_as_documented() {
 }
 
 #[test]
+fn safeguards_reference_example_behaves_as_documented() {
+    play(&format!("{MANUAL}/reference/safeguards.md"), &mut practice(), 3);
+}
+
+#[test]
 fn promotion_reference_examples_behave_as_documented() {
     play_each_section(&format!("{MANUAL}/reference/promotion.md"), || {
         let mut shell = practice();

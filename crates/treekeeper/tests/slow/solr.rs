@@ -17,6 +17,7 @@ use treekeeper_testkit::waiting::wait;
 
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
+use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::pages::{Shell, play, play_section};
 use crate::support::server::Server;
@@ -130,7 +131,10 @@ fn reload_survives_a_killed_sync_and_a_fix_recovers_a_failed_core() {
     shop.edit("solrconfig.xml", |text| {
         text.replace("solr.SearchHandler", "solr.SerchHandler")
     });
-    shop.commit_and_sync().expect(0);
+    shop.commit();
+    shop.treekeeper
+        .run(&["sync", "--outside-stages", "--adopt"])
+        .expect(0);
     solr.restart();
     wait("the core to fail", || {
         solr.ask("admin/cores?action=STATUS", "")["initFailures"] != json!({})
@@ -142,6 +146,38 @@ fn reload_survives_a_killed_sync_and_a_fix_recovers_a_failed_core() {
     });
     shop.commit_and_sync().expect(0);
     wait("the revived core", || solr.hits("couch") == Some(1));
+}
+
+#[test]
+fn rollback_from_a_bare_clone_ends_with_solr_on_the_good_files() {
+    for has_daemon in [false, true] {
+        let connect = Server::shared().chroot();
+        let solr = SolrNode::start(&connect, "");
+        solr.open_shop(1);
+        let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+        shop.edit("synonyms.txt", |text| text + "\ncouch, sofa\n");
+        shop.commit_and_sync().expect(0);
+        assert_eq!(solr.hits("couch"), Some(1));
+
+        let serve = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
+        let mut daemon = has_daemon.then(|| Foreground::start_with_messages(&shop.treekeeper, &serve));
+        if let Some(daemon) = &mut daemon {
+            daemon.line_with("treekeeper serves http://");
+        }
+
+        let laptop = Treekeeper::without_repository(&connect);
+        let clone = laptop.home().join("clone");
+        shop.repository
+            .git(&["clone", "--quiet", ".", clone.to_str().unwrap()]);
+        let rollback = laptop.run_in(&clone, &["rollback", "1", "--lock-wait", "30s"]);
+        if !has_daemon {
+            assert!(rollback.expect(8).stderr.contains("is owed"));
+            assert_eq!(solr.hits("couch"), Some(1));
+            // The pin refuses the newest commit, but not the reload.
+            shop.treekeeper.run(&["sync"]).expect(3);
+        }
+        wait("the good files", || solr.hits("couch") == Some(0));
+    }
 }
 
 #[test]

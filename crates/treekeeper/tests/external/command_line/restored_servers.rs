@@ -349,3 +349,51 @@ fn agent_reverts_to_the_restored_version_only_when_it_is_named_explicitly() {
         assert!(runs().contains(&old), "{release}");
     }
 }
+
+/// Returns a cluster without a daemon, restored from a copy that lacks a commit and the rollback from it.
+fn restored_without_its_rollback() -> BackedUp {
+    let mut cluster = BackedUp::new();
+    cluster.fixture.push(2);
+    cluster.run(&["sync", "rollback 1"]);
+    cluster.restore();
+    cluster
+}
+
+#[test]
+fn sync_that_names_no_commit_is_refused_after_a_restore_and_writes_nothing() {
+    let cluster = restored_without_its_rollback();
+    let fixture = &cluster.fixture;
+
+    let said = fixture.refusal(&["sync"], 3);
+    assert!(
+        said.contains("TK1037") && said.contains("resume --sync"),
+        "{said}"
+    );
+    fixture.run("sync --force").expect(3);
+    assert!(cluster.holds().is_empty());
+
+    // An edit is no decision on the branch.
+    fixture.run("set /app note=1").expect(0);
+    fixture.run("sync").expect(3);
+}
+
+#[test]
+fn named_commit_rollback_or_resume_accepts_a_restore_on_any_machine() {
+    for command in ["sync --revision main", "rollback main", "resume --sync"] {
+        for is_elsewhere in [false, true] {
+            let cluster = restored_without_its_rollback();
+            let fixture = &cluster.fixture;
+            fixture.run("sync").expect(3);
+
+            let laptop = fixture.other_machine();
+            let machine = if is_elsewhere {
+                &laptop
+            } else {
+                &fixture.treekeeper
+            };
+            machine.run(&Vec::from_iter(command.split(' '))).expect(0);
+            fixture.run("sync").expect(0);
+            assert!(!fixture.said(&["sync"]).contains("rewound"), "{command}");
+        }
+    }
+}

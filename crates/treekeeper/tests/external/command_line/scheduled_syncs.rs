@@ -55,3 +55,16 @@ fn timer_fails_without_a_verdict_but_not_while_a_host_is_behind() {
     fixture.run(&command).expect(4);
     assert!(is_success_for_the_timer(4));
 }
+
+#[test]
+fn timer_deploys_nothing_during_a_pause_and_does_not_fail() {
+    let fixture = Fixture::new();
+    let command = units::start_arguments("sync");
+    let deployed = fixture.push(2);
+    fixture.run(&command).expect(0);
+
+    fixture.run("pause --sync --until 2h").expect(0);
+    fixture.push(3);
+    assert!(is_success_for_the_timer(fixture.run(&command).expect(10).status));
+    assert_eq!(fixture.version(), deployed);
+}

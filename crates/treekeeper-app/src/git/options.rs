@@ -47,6 +47,8 @@ pub struct GitOptions {
     pub halt: Halt,
     /// Whether the repository is the snapshot of a shallow or partial clone.
     pub lacks_history: bool,
+    /// Object directories whose commits can be read by their ids. Nothing is copied from them into the mirror.
+    pub borrowed_objects: Vec<PathBuf>,
 }
 
 impl GitOptions {
@@ -66,6 +68,7 @@ impl GitOptions {
             environment: Environment::inherited(),
             halt: Halt::default(),
             lacks_history: false,
+            borrowed_objects: Vec::new(),
         })
     }
 

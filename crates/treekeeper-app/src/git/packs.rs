@@ -26,6 +26,11 @@ const NEEDED_REFS: &str = "refs/treekeeper/";
 impl Mirror {
     /// Keeps the mirror small, under its exclusive lock. Failure is harmless.
     pub(super) fn repack(&self, deadline: Instant) {
+        // A repack would copy borrowed commits, which a later sync could mistake for pushed ones.
+        if !self.options.borrowed_objects.is_empty() {
+            return;
+        }
+
         let (count, bytes) = self.place.packs();
         let before = self.place.packed_bytes().unwrap_or_else(|| {
             self.place.note_packed_bytes(bytes);

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -100,6 +100,7 @@ pub(crate) struct Runner {
     environment: Environment,
     url: GitUrl,
     halt: Halt,
+    borrowed_objects: Vec<PathBuf>,
     /// Set once the server has answered with a redirect.
     is_redirected: OnceLock<()>,
 }
@@ -112,6 +113,7 @@ impl Runner {
             environment: options.environment.clone(),
             url: options.url.clone(),
             halt: options.halt.clone(),
+            borrowed_objects: options.borrowed_objects.clone(),
             is_redirected: OnceLock::new(),
         }
     }
@@ -237,6 +239,13 @@ impl Runner {
             // A mirror has our own configuration file, which names no other format.
             .env("GIT_DEFAULT_REF_FORMAT", "files")
             .env(holder::OWNER, holder::owner());
+        // A fetch that saw the borrowed objects would leave them out of the mirror.
+        if matches!(invocation.access, RemoteAccess::Local) && !self.borrowed_objects.is_empty() {
+            command.env(
+                "GIT_ALTERNATE_OBJECT_DIRECTORIES",
+                directory_list(&self.borrowed_objects),
+            );
+        }
         // Takes precedence over any `protocol.*.allow` in the user's configuration.
         command.env(
             "GIT_ALLOW_PROTOCOL",
@@ -335,6 +344,18 @@ impl Runner {
             "ssh -o BatchMode=yes -o ConnectTimeout=60 -o ServerAliveInterval=20",
         );
     }
+}
+
+/// Returns directories as git reads them from a variable. The quotes protect a colon in a name.
+fn directory_list(directories: &[PathBuf]) -> String {
+    let quoted = directories.iter().map(|directory| {
+        let escaped = directory
+            .to_string_lossy()
+            .replace('\\', "\\\\")
+            .replace('"', "\\\"");
+        format!("\"{escaped}\"")
+    });
+    Vec::from_iter(quoted).join(":")
 }
 
 /// Why a process is to be killed.

@@ -21,7 +21,7 @@ pub use environment::{all_set as variables_set, unknown as variables_unknown};
 pub use files::{ACL_HINT, auth, read_text, searched};
 pub use keys::*;
 pub use origins::{ConfigReport, FileReport, Origin, ValueReport, report};
-pub use overrides::{Environment, Overrides};
+pub use overrides::{Environment, Overrides, StandIn};
 
 /// The source of a configuration layer.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -37,6 +37,17 @@ pub struct Overrides {
     pub environment: Environment,
     /// The values that a clone supplies for the clusters without a URL, by the name of each cluster's section.
     pub from_clone: BTreeMap<Option<String>, Overrides>,
+    /// Set if `url` comes from a clone.
+    pub stand_in: Option<StandIn>,
+}
+
+/// The facts about a clone that supplies the URL, which therefore is not a configured one.
+#[derive(Clone, Debug, Default)]
+pub struct StandIn {
+    /// The name under which a sync records that the cluster is deployed from this clone; `None` if it must not.
+    pub recorded_name: Option<String>,
+    /// Object directories with commits that the repository may lack.
+    pub borrowed_objects: Vec<PathBuf>,
 }
 
 impl Overrides {

@@ -637,6 +637,14 @@ impl RepositorySource {
         mirror.count_between(older, newer).map_err(failure)
     }
 
+    /// See [`Mirror::is_published`].
+    ///
+    /// # Errors
+    /// Fails if git can't be run.
+    pub fn is_published(&mut self, commit: &Revision) -> Result<bool, Failure> {
+        self.mirror()?.is_published(commit).map_err(failure)
+    }
+
     /// See [`Mirror::last_failure`].
     pub fn last_failure(&mut self) -> Option<GitFailure> {
         self.mirror().ok()?.last_failure()

@@ -178,6 +178,23 @@ impl Mirror {
         Ok(String::from_utf8_lossy(&output).trim().parse().ok())
     }
 
+    /// Returns whether a branch or a tag of the last fetch contains a commit.
+    ///
+    /// # Errors
+    /// A git that can't be run.
+    pub fn is_published(&self, commit: &Revision) -> Result<bool, GitError> {
+        let arguments = [
+            "for-each-ref",
+            "--count=1",
+            "--contains",
+            commit.as_str(),
+            "refs/heads",
+            "refs/tags",
+        ];
+        let (finished, output) = self.run(Some(self.place.mirror()), arguments, Input::Empty)?;
+        Ok(finished.status.success() && !output.is_empty())
+    }
+
     /// Returns the repository's identity (the smallest id of the root commits that `revision` descends from)
     /// and how `revision` relates to `deployed`, if given; `root` is the identity that `deployed` has, if known.
     ///

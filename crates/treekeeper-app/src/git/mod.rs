@@ -58,12 +58,12 @@ pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, RETRIES, RETRY_PAUSE, ReadLimits};
 pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
 pub(crate) use read::{is_layer_file, is_tree_file};
-pub use server_path::{commit_page, server_path};
+pub use server_path::{commit_page, is_work_tree, repository_name, server_path};
 pub use text::escape;
 pub use url::GitUrl;
-pub use user_clone::UserClone;
+pub use user_clone::{CloneRemote, UserClone};
 pub use version::version;
-pub use worktree::{Snapshot, WorktreeError, has_remote, is_shallow, keeps_line_endings, stage};
+pub use worktree::{Snapshot, WorktreeError, is_shallow, keeps_line_endings, stage};
 
 /// Receives the bytes of files as git prints them.
 pub trait FileSink {

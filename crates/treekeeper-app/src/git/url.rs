@@ -257,7 +257,7 @@ fn local(path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
 }
 
 /// Returns whether a path may contain the rest of a password, a query or a fragment.
-fn holds_more_than_a_path(path: &str) -> bool {
+pub(super) fn holds_more_than_a_path(path: &str) -> bool {
     path.contains(['@', '?', '#'])
 }
 

@@ -1,19 +1,46 @@
 //! The remotes, branches and pending changes of the clone that a command runs in. Nothing here writes to the clone.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use treekeeper_model::Revision;
 
 use super::read::is_layer_file;
-use super::worktree::{WorktreeError, git, run};
+use super::server_path::repository_name;
+use super::worktree::{WorktreeError, git, is_partial_clone, is_shallow, place_of, run};
 
 /// A clone with a working tree, which git is willing to read.
 #[derive(Clone, Debug)]
 pub struct UserClone {
     pub top: PathBuf,
-    remotes: Vec<String>,
+    remotes: Vec<CloneRemote>,
+}
+
+/// A remote of a clone.
+#[derive(Clone)]
+pub struct CloneRemote {
+    pub name: String,
+    /// The URL that git fetches from, which may hold credentials.
+    pub url: String,
+    /// The URL before `insteadOf` has rewritten it.
+    written_url: String,
+}
+
+impl CloneRemote {
+    /// Returns whether the remote is the repository with this [`repository_name`].
+    pub fn is(&self, repository: &str) -> bool {
+        [&self.url, &self.written_url]
+            .iter()
+            .any(|url| repository_name(url).as_deref() == Some(repository))
+    }
+}
+
+impl fmt::Debug for CloneRemote {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "CloneRemote({:?})", self.name)
+    }
 }
 
 impl UserClone {
@@ -22,16 +49,51 @@ impl UserClone {
     /// # Errors
     /// A failure of git, as in another user's clone.
     pub fn open(top: &Path) -> Result<UserClone, WorktreeError> {
-        let remotes = run(git(top).arg("remote"))?;
-        Ok(UserClone {
+        let mut clone = UserClone {
             top: top.to_owned(),
-            remotes: remotes.lines().map(str::to_owned).collect(),
-        })
+            remotes: Vec::new(),
+        };
+        for name in run(git(top).arg("remote"))?.lines() {
+            // A global setting such as `remote.origin.prune` makes git list a remote that has no URL.
+            let urls = clone.names(&["config", "-z", "--get-all", &format!("remote.{name}.url")]);
+            let Some(written_url) = urls.into_iter().find(|url| !url.is_empty()) else {
+                continue;
+            };
+            // Git cannot rewrite the URL of a remote that only the global configuration defines.
+            let url = clone.ask(&["remote", "get-url", "--", name]);
+            clone.remotes.push(CloneRemote {
+                name: name.to_owned(),
+                url: clone.absolute(url.as_deref().unwrap_or(&written_url)),
+                written_url: clone.absolute(&written_url),
+            });
+        }
+        Ok(clone)
     }
 
-    /// Returns whether the clone has any remote.
-    pub fn has_remote(&self) -> bool {
-        !self.remotes.is_empty()
+    /// Returns the remotes: first the one that `branch` tracks, then `origin`, then the others by name.
+    pub fn remotes(&self, branch: Option<&str>) -> Vec<CloneRemote> {
+        let tracked = branch.and_then(|name| self.ask(&["config", &format!("branch.{name}.remote")]));
+        let mut remotes = self.remotes.clone();
+        remotes.sort_by_key(|remote| (Some(&remote.name) != tracked.as_ref(), remote.name != "origin"));
+        remotes
+    }
+
+    /// Returns the remote that is the same repository as a URL.
+    pub fn remote_at(&self, url: &str) -> Option<CloneRemote> {
+        let repository = repository_name(url)?;
+        self.remotes(None)
+            .into_iter()
+            .find(|remote| remote.is(&repository))
+    }
+
+    /// Returns whether the clone has all objects of its history, so that a mirror can fetch from it.
+    pub fn is_complete(&self) -> bool {
+        !is_shallow(&self.top) && !is_partial_clone(&self.top)
+    }
+
+    /// Returns the directory of the clone's objects.
+    pub fn objects(&self) -> Option<PathBuf> {
+        place_of(&self.top, "objects").ok().map(PathBuf::from)
     }
 
     /// Returns whether no branch is checked out.
@@ -39,27 +101,17 @@ impl UserClone {
         self.ask(&["symbolic-ref", "--quiet", "HEAD"]).is_none()
     }
 
-    /// Returns the remote that a branch tracks, or else `origin` if the clone has that.
-    pub fn remote_of(&self, branch: Option<&str>) -> Option<&str> {
-        let tracked = branch.and_then(|name| self.ask(&["config", &format!("branch.{name}.remote")]));
-        let named = |name: &str| self.remotes.iter().find(|remote| *remote == name);
-        let remote = tracked.as_deref().and_then(named).or_else(|| named("origin"));
-        remote.map(String::as_str)
-    }
-
-    /// Returns the URL of a remote, which may hold credentials.
-    ///
-    /// # Errors
-    /// A failure of git.
-    pub fn url_of(&self, remote: &str) -> Result<String, WorktreeError> {
-        let url = run(self.git().args(["remote", "get-url", "--", remote]))?;
-        // Git resolves a relative path against the top of the clone.
-        let is_path = url.split('/').next().is_some_and(|first| !first.contains(':'));
-        if !is_path {
-            return Ok(url);
-        }
-        let path = self.top.join(url);
-        Ok(path.canonicalize().unwrap_or(path).to_string_lossy().into_owned())
+    /// Returns whether a branch of a remote contained a commit at the last `git fetch` or `git push`.
+    pub fn has_pushed(&self, commit: &Revision, remote: &CloneRemote) -> bool {
+        let branches = format!("refs/remotes/{}", remote.name);
+        let first = self.ask(&[
+            "for-each-ref",
+            "--count=1",
+            "--contains",
+            commit.as_str(),
+            &branches,
+        ]);
+        first.is_some_and(|reference| !reference.is_empty())
     }
 
     /// Returns the tip of a local branch, or else of the remote's branch at the last `git fetch`.
@@ -114,6 +166,16 @@ impl UserClone {
     pub fn files_changed_since(&self, base: &Revision) -> Vec<String> {
         let range = format!("{base}...HEAD");
         self.names(&["diff", "--name-only", "-z", "--no-renames", &range, "--"])
+    }
+
+    /// Resolves a URL that is a relative path against the top of the clone, as git does.
+    fn absolute(&self, url: &str) -> String {
+        let is_path = url.split('/').next().is_some_and(|first| !first.contains(':'));
+        if !is_path {
+            return url.to_owned();
+        }
+        let path = self.top.join(url);
+        path.canonicalize().unwrap_or(path).to_string_lossy().into_owned()
     }
 
     fn names(&self, arguments: &[&str]) -> Vec<String> {

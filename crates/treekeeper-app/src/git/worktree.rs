@@ -315,13 +315,8 @@ pub fn keeps_line_endings(directory: &Path, file: &str) -> bool {
         .is_ok_and(|line| line.ends_with(": text: unset"))
 }
 
-/// Returns whether `url` is the remote `origin` of the clone at `top`.
-pub fn has_remote(top: &Path, url: &str) -> bool {
-    run(git(top).args(["config", "remote.origin.url"])).is_ok_and(|origin| origin == url)
-}
-
 /// Returns the absolute path of a file in a repository's git directory.
-fn place_of(top: &Path, name: &str) -> Result<String, WorktreeError> {
+pub(super) fn place_of(top: &Path, name: &str) -> Result<String, WorktreeError> {
     run(git(top).args(["rev-parse", "--path-format=absolute", "--git-path", name]))
 }
 

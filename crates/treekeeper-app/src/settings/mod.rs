@@ -39,6 +39,7 @@ use self::oidc::OidcSettings;
 use self::serve::ServeSettings;
 use super::config::{
     ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys, Sources,
+    StandIn,
 };
 use super::duration::duration;
 use super::problem::Problem;
@@ -47,7 +48,7 @@ use crate::deploy::policy::{self, SyncPolicy};
 use crate::deploy::syncer::Syncer;
 use crate::deploy::{access, hooks};
 use crate::engine::Decrypters;
-use crate::git::{GitOptions, ProcessLimits, ReadLimits, Snapshot};
+use crate::git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
 use crate::promotion::health_check::HealthCheck;
 use crate::repository::memory::GenerationRecord;
 use crate::repository::mirror_place::{default_mirror, mirror_in};
@@ -70,6 +71,8 @@ pub struct Settings {
     has_path: bool,
     /// Whether one of them sets `overlay`.
     has_overlay: bool,
+    /// Set if a clone supplies the URL.
+    stand_in: Option<StandIn>,
 }
 
 impl Settings {
@@ -114,7 +117,8 @@ impl Settings {
         if name.is_none() || name == overrides.cluster.as_deref() || sources.shared.clusters.len() == 1 {
             overrides.apply(&mut config);
         }
-        if let Some(from_clone) = overrides.from_clone.get(&name.map(str::to_owned)) {
+        let from_clone = overrides.from_clone.get(&name.map(str::to_owned));
+        if let Some(from_clone) = from_clone {
             from_clone.apply(&mut config);
         }
         let stage = name
@@ -128,6 +132,7 @@ impl Settings {
             has_allow_from_git: sources.sets(name, "allow_from_git"),
             has_path: overrides.path.is_some() || sources.sets(name, "git.path"),
             has_overlay: overrides.overlay.is_some() || sources.sets(name, "overlay"),
+            stand_in: from_clone.and_then(|it| it.stand_in.clone()),
             config,
         })
     }
@@ -136,6 +141,7 @@ impl Settings {
     pub fn with(&self, overrides: &Overrides) -> Settings {
         let mut settings = self.clone();
         overrides.apply(&mut settings.config);
+        settings.stand_in = overrides.stand_in.clone().or(settings.stand_in);
         settings
     }
 
@@ -339,6 +345,9 @@ impl Settings {
         options.branch.clone_from(&self.config.git.branch);
         options.path = keys.path.joined();
         options.lacks_history = self.lacks_history;
+        if let Some(stand_in) = &self.stand_in {
+            options.borrowed_objects.clone_from(&stand_in.borrowed_objects);
+        }
         options.check()?;
         options.retries = keys.retries;
         options.retry_pause = duration("git.retry_pause", &keys.retry_pause)?;
@@ -407,6 +416,14 @@ impl Settings {
     /// Returns the URL of the configured repository.
     pub fn git_url(&self) -> Option<&str> {
         self.config.git.url.as_deref()
+    }
+
+    /// Returns the name of the repository that a sync records; `None` if a clone supplies the URL.
+    fn configured_repository(&self) -> Option<String> {
+        if self.stand_in.is_some() {
+            return None;
+        }
+        repository_name(self.git_url()?)
     }
 
     /// Returns the configured branch.
@@ -518,7 +535,8 @@ impl Settings {
             safeguards: Safeguards {
                 list: safeguards::of(&self.config),
                 actor: actor.clone(),
-                repository: None,
+                repository: self.configured_repository(),
+                clone: self.stand_in.as_ref().and_then(|it| it.recorded_name.clone()),
             },
             on_refusal: self.config.health.as_ref().and_then(|keys| keys.on_failure),
             is_in_stage: self.stage.is_some(),

@@ -63,6 +63,8 @@ pub struct Safeguards {
     pub actor: String,
     /// The host and the path of the configured URL.
     pub repository: Option<String>,
+    /// The machine and the directory of the clone that deploys the cluster without a configured URL.
+    pub clone: Option<String>,
 }
 
 /// The safeguards that a cluster has recorded.
@@ -72,6 +74,9 @@ pub struct SafeguardRecord {
     /// See [`Safeguards::repository`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
+    /// See [`Safeguards::clone`]; only kept until a repository is recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clone: Option<String>,
 }
 
 /// A safeguard, and the actor that recorded it.
@@ -186,9 +191,16 @@ impl SafeguardRecord {
                     by: configured.actor.clone(),
                 })
         };
+        let repository = configured.repository.as_ref().or(self.repository.as_ref());
+        let clone = configured.clone.as_ref().or(self.clone.as_ref());
         SafeguardRecord {
             safeguards: configured.list.iter().map(recorded).collect(),
-            repository: configured.repository.clone().or_else(|| self.repository.clone()),
+            repository: repository.cloned(),
+            clone: if repository.is_none() {
+                clone.cloned()
+            } else {
+                None
+            },
         }
     }
 

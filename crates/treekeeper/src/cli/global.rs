@@ -28,8 +28,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "NAME")]
     pub cluster: Option<String>,
 
-    /// Git repository: an ssh or https URL, or a local path [default: the current clone; only for reading if it has
-    /// a remote]
+    /// Git repository: an ssh or https URL, or a local path [default: the current clone, or its remote]
     #[arg(short, long, global = true, value_name = "GIT_URL")]
     pub url: Option<String>,
     /// Branch to deploy [default: the remote's HEAD]

@@ -85,6 +85,8 @@ impl CommitArgs {
             return print_performed(global, &performed, JsonReceipt::Print);
         }
 
+        let global = &in_clone::locally(global, Clusters::All, Purpose::Write)?;
+        let settings = global.fleet()?;
         let (request, facts) = surveyed(&settings, &action, self.why.reason.as_deref())?;
         // `store` judges the request again, so it also reports a refusal.
         store(global, &settings, &request, &facts)

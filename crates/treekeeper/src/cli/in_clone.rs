@@ -5,7 +5,7 @@ use std::path::Path;
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::clone_repository::{self, Access, CloneRepository, Decision, RecordedCluster};
 use treekeeper_app::authoring::worktree;
-use treekeeper_app::config::Overrides;
+use treekeeper_app::config::{Overrides, StandIn};
 use treekeeper_app::git::top_of_clone;
 use treekeeper_app::settings::Settings;
 use treekeeper_core::report::Line;
@@ -26,8 +26,14 @@ pub enum Purpose {
     Report,
     /// The plan of a sync.
     Plan,
-    /// The plan of a rollback, an approval or a promotion.
+    /// The list of past deployments, which only takes their subjects from the repository.
+    History,
+    /// The plan of an approval or a promotion.
     PlanOfCommit,
+    /// The plan of a rollback.
+    PlanOfRollback,
+    /// A rollback.
+    Rollback,
     /// A sync.
     Sync,
     /// Any other write to ZooKeeper.
@@ -43,6 +49,14 @@ pub enum Clusters<'a> {
     Snapshot(&'a ClusterReading),
 }
 
+/// The options of a command, and the commit that it names.
+#[derive(Debug)]
+pub struct Completed {
+    pub global: Global,
+    /// The name of the commit in the repository.
+    pub revision: Option<String>,
+}
+
 /// Like [`locally`], unless a daemon answers the command.
 ///
 /// # Errors
@@ -53,83 +67,187 @@ pub fn unless_remote(
     clusters: Clusters<'_>,
     purpose: Purpose,
 ) -> Result<Global, Problem> {
-    if server.is_set() {
-        return Ok(global.clone());
+    Ok(with_revision(global, server, clusters, purpose, None)?.global)
+}
+
+/// Like [`unless_remote`], for a command that may name a commit. In a clone, `HEAD` is the checkout.
+///
+/// # Errors
+/// See [`locally_with_revision`].
+pub fn with_revision(
+    global: &Global,
+    server: &ServerArgs,
+    clusters: Clusters<'_>,
+    purpose: Purpose,
+    revision: Option<&str>,
+) -> Result<Completed, Problem> {
+    if !server.is_set() {
+        return locally_with_revision(global, clusters, purpose, revision);
     }
-    locally(global, clusters, purpose)
+    Ok(Completed {
+        global: global.clone(),
+        revision: revision.map(|named| checkout(global, |_| None, named)),
+    })
 }
 
 /// Returns the options with the repository of the clone, for each cluster that has none and is deployed from it.
 ///
 /// # Errors
-/// The clone has our files and its cluster cannot be read; a write from a clone with a remote.
+/// The clone has our files and its cluster cannot be read; a deployment from a clone that may be a fork's.
 pub fn locally(global: &Global, clusters: Clusters<'_>, purpose: Purpose) -> Result<Global, Problem> {
+    Ok(locally_with_revision(global, clusters, purpose, None)?.global)
+}
+
+/// Like [`locally`], for a command that may name a commit.
+///
+/// # Errors
+/// See [`locally`]; a deployment of a commit that is not pushed.
+pub fn locally_with_revision(
+    global: &Global,
+    clusters: Clusters<'_>,
+    purpose: Purpose,
+    revision: Option<&str>,
+) -> Result<Completed, Problem> {
     let here = std::env::current_dir().unwrap_or_default();
-    let Some(top) = top_of_clone(&here) else {
-        return Ok(global.clone());
+    let found = top_of_clone(&here).map(|top| find(top, global, clusters, purpose));
+    let Some(Found { mut used, undecided }) = found.transpose()?.flatten() else {
+        return Ok(Completed {
+            global: global.clone(),
+            revision: revision.map(|named| checkout(global, Settings::git_url, named)),
+        });
     };
 
-    let mut used = Vec::new();
-    let mut unread = Vec::new();
-    for settings in without_repository(global, clusters) {
-        let cluster = match recorded(&settings, clusters) {
-            Ok(Some(cluster)) => cluster,
-            Ok(None) => return Ok(global.clone()),
-            Err(problem) => {
-                unread.push((settings, problem));
-                continue;
-            }
-        };
-        let access = purpose.access();
-        match block_on(async |cancel| {
-            clone_repository::decide(top, &settings, &cluster, access, &cancel).await
-        })? {
-            Decision::Unrelated => return Ok(global.clone()),
-            Decision::Unusable(reason) => {
-                say::say(&format!(
-                    "note: this clone is not used as the repository: {reason}"
-                ));
-                return Ok(global.clone());
-            }
-            Decision::Used(repository) => used.push((settings, repository)),
-        }
-    }
+    // The first cluster is the selected one, if that has a repository.
+    let first = &mut used[0].1;
+    let resolved =
+        revision.map(|named| block_on(async |cancel| first.revision(named, purpose.access(), &cancel).await));
+    let resolved = resolved.transpose()?;
+    let repository = &used[0].1;
 
-    let selected = used
-        .iter()
-        .find(|(settings, _)| settings.section() == global.cluster());
-    let Some((_, repository)) = selected.or(used.first()) else {
-        return match unread.pop() {
-            Some((settings, problem)) if purpose.reports_unread_cluster(top, &settings) => Err(problem),
-            _ => Ok(global.clone()),
-        };
+    // The clusters of stages share a repository and a branch, also those that have not been synced yet.
+    let shared = Overrides {
+        url: repository.defaults.url.clone(),
+        branch: used.iter().find_map(|(_, it)| it.defaults.branch.clone()),
+        stand_in: repository.defaults.stand_in.clone().map(|stand_in| StandIn {
+            recorded_name: None,
+            ..stand_in
+        }),
+        ..Overrides::default()
     };
-
-    // The clusters of stages share a branch, also those that have not been synced yet.
-    let branch = used.iter().find_map(|(_, it)| it.defaults.branch.clone());
     let has_stages = used.iter().any(|(settings, _)| settings.stage().is_some());
     let mut completed = global.clone();
     for (settings, own) in &used {
         let mut defaults = own.defaults.clone();
         if has_stages {
-            defaults.branch.clone_from(&branch);
+            defaults.url.clone_from(&shared.url);
+            defaults.branch.clone_from(&shared.branch);
+        }
+        // Each cluster of a fleet's plan must find the named commit.
+        if let (Some(own), Some(shared)) = (&mut defaults.stand_in, &shared.stand_in) {
+            own.borrowed_objects
+                .extend(shared.borrowed_objects.iter().cloned());
+            own.borrowed_objects.dedup();
         }
         completed.complete_from_clone(settings, defaults);
     }
-    // A report has a row for a cluster that cannot be read, but a write needs the evidence of each.
-    for (settings, problem) in unread {
-        if purpose.access() == Access::Write {
-            return Err(problem);
-        }
-        let defaults = Overrides {
-            url: repository.defaults.url.clone(),
-            branch: branch.clone(),
-            ..Overrides::default()
-        };
-        completed.complete_from_clone(&settings, defaults);
+    for settings in &undecided {
+        completed.complete_from_clone(settings, shared.clone());
     }
-    announce(global, repository, purpose, &here);
-    Ok(completed)
+
+    announce(global, repository, purpose);
+    if matches!(purpose, Purpose::Plan | Purpose::Sync)
+        && let Some(note) = repository.pending_changes(revision, &here)
+    {
+        say::line(&Line::Note(note));
+    }
+    Ok(Completed {
+        global: completed,
+        revision: resolved,
+    })
+}
+
+/// The clusters whose repository a clone supplies.
+struct Found {
+    /// Never empty.
+    used: Vec<(Settings, Box<CloneRepository>)>,
+    /// The clusters that gave no evidence, and take the repository of the others.
+    undecided: Vec<Settings>,
+}
+
+/// Decides for each cluster without a URL; `None` if the clone at `top` is not used.
+fn find(
+    top: &Path,
+    global: &Global,
+    clusters: Clusters<'_>,
+    purpose: Purpose,
+) -> Result<Option<Found>, Problem> {
+    let selected = global.settings().ok();
+    let is_selected = |settings: &Settings| {
+        selected
+            .as_ref()
+            .is_some_and(|it| it.section() == settings.section())
+    };
+    let mut all = without_repository(global, clusters);
+    all.sort_by_key(|settings| !is_selected(settings));
+
+    let mut used = Vec::new();
+    let mut undecided = Vec::new();
+    let mut unread = None;
+    for settings in all {
+        // The gates of a stage only read the other clusters.
+        let is_target = is_selected(&settings) || matches!(clusters, Clusters::All);
+        let access = match purpose.access() {
+            Access::Deploy if !is_target => Access::Read,
+            Access::Past if !is_target && !used.is_empty() => {
+                undecided.push(settings);
+                continue;
+            }
+            access => access,
+        };
+        let decision = match recorded(&settings, clusters, access) {
+            Ok(Some(cluster)) => block_on(async |cancel| {
+                clone_repository::decide(top, &settings, &cluster, access, &cancel).await
+            })?,
+            Ok(None) => Decision::Unrelated,
+            Err(problem) => {
+                unread = Some((settings.clone(), problem));
+                undecided.push(settings);
+                continue;
+            }
+        };
+        match decision {
+            Decision::Used(repository) => used.push((settings, repository)),
+            // One cluster must not block the rollback of the others.
+            _ if access == Access::Past && matches!(clusters, Clusters::All) => undecided.push(settings),
+            Decision::Unusable(reason) if purpose != Purpose::History => {
+                say::say(&format!(
+                    "note: this clone is not used as the repository: {reason}"
+                ));
+                return Ok(None);
+            }
+            Decision::Unrelated | Decision::Unusable(_) => return Ok(None),
+        }
+    }
+
+    match unread {
+        Some((settings, problem)) if used.is_empty() && purpose.reports_unread_cluster(top, &settings) => {
+            Err(problem)
+        }
+        _ if used.is_empty() => Ok(None),
+        // A report has a row for a cluster that cannot be read, but a deployment needs the evidence of each.
+        Some((_, problem)) if purpose.access() == Access::Deploy => Err(problem),
+        _ => Ok(Some(Found { used, undecided })),
+    }
+}
+
+/// Replaces `HEAD` by the commit that is checked out, for a repository that the clone does not supply.
+fn checkout(global: &Global, url_of: fn(&Settings) -> Option<&str>, named: &str) -> String {
+    let here = std::env::current_dir().unwrap_or_default();
+    let (Some(top), Ok(settings)) = (top_of_clone(&here), global.settings_without_cluster()) else {
+        return named.to_owned();
+    };
+    let commit = clone_repository::checkout(top, &settings, url_of(&settings), named);
+    commit.map_or_else(|| named.to_owned(), |commit| commit.to_string())
 }
 
 /// Returns the options with the layers that the cluster has recorded, if `directory` has no files without them.
@@ -144,7 +262,7 @@ pub fn for_worktree(global: &Global, clusters: Clusters<'_>, directory: &Path) -
     if settings.has_repository() || nearest == Some(top) {
         return completed;
     }
-    let cluster = recorded(&settings, clusters).ok().flatten();
+    let cluster = recorded(&settings, clusters, Access::Read).ok().flatten();
     let Some(meaning) = cluster.and_then(|cluster| cluster.meaning_in(top, &settings)) else {
         return completed;
     };
@@ -165,13 +283,14 @@ impl Purpose {
     fn access(self) -> Access {
         match self {
             Purpose::Status | Purpose::Report | Purpose::Plan | Purpose::PlanOfCommit => Access::Read,
-            Purpose::Sync | Purpose::Write => Access::Write,
+            Purpose::History | Purpose::PlanOfRollback | Purpose::Rollback => Access::Past,
+            Purpose::Sync | Purpose::Write => Access::Deploy,
         }
     }
 
     /// Returns whether the command fails because of a cluster that cannot be read, and not for lack of a URL.
     fn reports_unread_cluster(self, top: &Path, settings: &Settings) -> bool {
-        self != Purpose::Status && clone_repository::may_stand_in(top, settings, self.access())
+        self != Purpose::Status && clone_repository::may_stand_in(top, settings)
     }
 }
 
@@ -189,26 +308,30 @@ fn without_repository(global: &Global, clusters: Clusters<'_>) -> Vec<Settings> 
     all
 }
 
-fn recorded(settings: &Settings, clusters: Clusters<'_>) -> Result<Option<RecordedCluster>, Problem> {
+fn recorded(
+    settings: &Settings,
+    clusters: Clusters<'_>,
+    access: Access,
+) -> Result<Option<RecordedCluster>, Problem> {
     match clusters {
         Clusters::Snapshot(cluster) => Ok(RecordedCluster::of(cluster)),
         Clusters::Selected | Clusters::All => {
-            block_on(async |cancel| RecordedCluster::read(settings, &cancel).await)
+            block_on(async |cancel| RecordedCluster::read(settings, access, &cancel).await)
         }
     }
 }
 
-/// Tells the user which repository a plan is from, and which of their changes it lacks.
-fn announce(global: &Global, repository: &CloneRepository, purpose: Purpose, here: &Path) {
-    if repository.is_read_only() {
+/// Names the repository of a plan, and any repository that the cluster has not confirmed.
+fn announce(global: &Global, repository: &CloneRepository, purpose: Purpose) {
+    if !repository.may_deploy() {
         hints::add(|reader| reader.forbid_deploying());
     }
-    if matches!(purpose, Purpose::Plan | Purpose::PlanOfCommit) && !global.quiet {
+    let is_named = match purpose {
+        Purpose::Plan | Purpose::PlanOfCommit | Purpose::PlanOfRollback => true,
+        Purpose::Status | Purpose::Report | Purpose::Rollback => !repository.may_deploy(),
+        Purpose::History | Purpose::Sync | Purpose::Write => false,
+    };
+    if is_named && !global.quiet {
         say::say(&repository.description());
-    }
-    if matches!(purpose, Purpose::Plan | Purpose::Sync)
-        && let Some(note) = repository.pending_changes(here)
-    {
-        say::line(&Line::Note(note));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use treekeeper_app::authoring::clone_repository::{Access, Decision, RecordedCluster, decide_without_fetch};
+use treekeeper_app::authoring::clone_repository::{RecordedCluster, may_deploy};
 use treekeeper_app::authoring::init::Target;
 use treekeeper_app::git::{UserClone, top_of_clone};
 use treekeeper_app::settings::Settings;
@@ -81,30 +81,45 @@ impl<'a> Commands<'a> {
             commands.push(sync + &layers);
             return commands;
         }
+
         // The clone as the URL would deploy a commit that the remote lacks.
-        if let Some((remote, url)) = remote_of(&top) {
-            commands.push(format!("{git} push {} HEAD", word(Path::new(&remote))));
+        let clone = UserClone::open(&top).ok();
+        let recorded = cluster
+            .zip(clone.as_ref())
+            .and_then(|(cluster, clone)| cluster.remote_in(clone));
+        if let Some(remote) = recorded {
+            commands.push(format!("{git} push {} HEAD", word(Path::new(&remote.name))));
+        } else if let Some((remote, url)) = remote_of(&top) {
+            // The URL makes the sync record the repository, so that the team's other clones can deploy too.
+            commands.push(format!("{git} push {remote} HEAD"));
             commands.push(format!("{sync} --url {url}{layers}"));
             return commands;
         }
 
-        let decision = cluster.map(|cluster| decide_without_fetch(&top, settings, cluster, Access::Write));
         let is_in_clone = std::env::current_dir().is_ok_and(|here| top_of_clone(&here) == Some(&top));
-        commands.push(match decision {
-            Some(Ok(Decision::Used(_))) if is_in_clone => sync + &layers,
-            Some(Ok(Decision::Used(_))) => format!("(cd {} && {sync}{layers})", word(self.directory)),
-            _ => format!("{sync} --url {}{layers}", word(&top)),
-        });
+        commands.push(
+            if !cluster.is_some_and(|cluster| may_deploy(&top, settings, cluster)) {
+                format!("{sync} --url {}{layers}", word(&top))
+            } else if is_in_clone {
+                sync + &layers
+            } else {
+                format!("(cd {} && {sync}{layers})", word(self.directory))
+            },
+        );
         commands
     }
 
     /// Returns the last section of the generated README.
     pub fn readme_steps(&self, settings: &Settings, synced_layers: Option<&str>) -> String {
         let top = self.top();
-        let (commit, url) = match (self.configured_url(settings), remote_of(&top)) {
-            (Some(url), _) if push_target(&top, url).is_some() => ("Commit and push it.", String::new()),
-            (None, Some((_, url))) => ("Commit and push it.", format!(" --url {url}")),
-            _ => ("Commit it.", String::new()),
+        let is_pushed = match self.configured_url(settings) {
+            Some(url) => push_target(&top, url).is_some(),
+            None => remote_of(&top).is_some(),
+        };
+        let commit = if is_pushed {
+            "Commit and push it."
+        } else {
+            "Commit it."
         };
         let layers = self.layer_options(settings, synced_layers);
         let plan = self.command("plan");
@@ -113,7 +128,7 @@ impl<'a> Commands<'a> {
             "\nTo make a change:\n\n\
              1. Edit a file, and preview the result with `{plan} --worktree{layers}`.\n\
              2. {commit}\n\
-             3. Run `{sync}{url}{layers}`, {UNLESS_SERVED}.\n"
+             3. Run `{sync}{layers}`, {UNLESS_SERVED}.\n"
         )
     }
 
@@ -236,8 +251,8 @@ fn path_options(layers: &[String]) -> String {
 
 /// Returns the name of the configured repository for `git push`; `None` if it is the clone itself.
 fn push_target(top: &Path, url: &str) -> Option<String> {
-    if treekeeper_app::git::has_remote(top, url) {
-        return Some("origin".to_owned());
+    if let Some(remote) = UserClone::open(top).ok().and_then(|clone| clone.remote_at(url)) {
+        return Some(word(Path::new(&remote.name)));
     }
     if Path::new(url.trim_start_matches("file://"))
         .canonicalize()
@@ -248,11 +263,13 @@ fn push_target(top: &Path, url: &str) -> Option<String> {
     Some(public_url(url))
 }
 
-/// Returns the name of the clone's remote, and its URL as a shell word.
+/// Returns the name and the URL of the clone's remote as shell words, or placeholders if it has several.
 fn remote_of(top: &Path) -> Option<(String, String)> {
-    let clone = UserClone::open(top_of_clone(top)?).ok()?;
-    let remote = clone.remote_of(None)?;
-    Some((remote.to_owned(), public_url(&clone.url_of(remote).ok()?)))
+    match UserClone::open(top_of_clone(top)?).ok()?.remotes(None).as_slice() {
+        [] => None,
+        [remote] => Some((word(Path::new(&remote.name)), public_url(&remote.url))),
+        _ => Some(("REMOTE".to_owned(), "GIT_URL".to_owned())),
+    }
 }
 
 /// Returns a URL as a shell word, without the token that an HTTP address can hold before its host or in its query.

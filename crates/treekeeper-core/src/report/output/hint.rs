@@ -18,8 +18,8 @@ const READS_GIT: &str = "apply approve blame capture collections diff doctor fle
                          reject restore retry rollback serve status sync";
 /// The commands that act on all clusters.
 const FLEET_ACTIONS: &str = "approve fleet promote reject";
-/// The commands that write a commit, or a decision about one, to ZooKeeper.
-const DEPLOYS: &str = "apply approve promote reject rollback sync";
+/// The commands that write a new commit, or a decision about one, to ZooKeeper.
+const DEPLOYS: &str = "apply approve promote reject sync";
 /// The options that keep a command from running in a daemon.
 const LOCAL_OPTIONS: [&str; 5] = ["--out", "--worktree", "--against", "--base", "--show-secrets"];
 
@@ -32,7 +32,7 @@ pub struct Invocation {
     /// The reader's role in a daemon; `None` if the commands do not go through one.
     #[serde(skip)]
     role: Option<Role>,
-    /// Whether the reader's machine may only read the repository.
+    /// Whether the reader's machine may only read the repository and roll back.
     #[serde(skip)]
     is_read_only: bool,
 }

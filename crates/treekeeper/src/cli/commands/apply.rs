@@ -57,11 +57,13 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
     hints::add(|reader| reader.add(Scope::Apply, "--reason", options.why.reason.as_ref()));
     hints::add(|reader| options.wait.add_to(reader, Scope::Apply));
-    let global = &in_clone::locally(global, Clusters::Selected, Purpose::Write)?;
+    let saved = Arc::new(plan_file::read(&options.file)?);
+    let revision = Some(saved.revision.as_str());
+    let global =
+        &in_clone::locally_with_revision(global, Clusters::Selected, Purpose::Write, revision)?.global;
     let service = global
         .service()?
         .waiting(overrides.lock_wait_ms.map(Duration::from_millis));
-    let saved = Arc::new(plan_file::read(&options.file)?);
     let reason = options.why.reason.as_deref();
     let performed = call(global, async |updates, cancel| {
         service.apply(saved, overrides, reason, updates, cancel).await

@@ -8,7 +8,7 @@ use treekeeper_core::znode_path::znode_path;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;
-use crate::cli::in_clone::{self, Clusters, Purpose};
+use crate::cli::in_clone::{self, Clusters, Completed, Purpose};
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
@@ -37,11 +37,17 @@ pub struct BlameArgs {
 /// Prints the origin of the znode or its property.
 pub fn run(global: &Global, options: &BlameArgs) -> Result<Exit, Problem> {
     let key = options.key.clone();
-    let revision = options.revision.clone();
+    let revision = options.revision.as_deref();
     let path = znode_path(&options.znode)?;
-    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Report)?;
-    show(
+    let Completed { global, revision } = in_clone::with_revision(
         global,
+        &options.server,
+        Clusters::Selected,
+        Purpose::Report,
+        revision,
+    )?;
+    show(
+        &global,
         &options.server,
         &Query::Blame { path, key, revision },
         global.view(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_app::Problem;
-use treekeeper_app::authoring::clone_repository::RecordedCluster;
+use treekeeper_app::authoring::clone_repository::{Access, RecordedCluster};
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
 use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
@@ -104,7 +104,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
             next.push("# first encrypt the new files, as the warnings say".to_owned());
         }
         // The files are written, so a cluster that cannot be read now only makes the sync name its repository.
-        let cluster = block_on(async |cancel| RecordedCluster::read(&settings, &cancel).await);
+        let cluster =
+            block_on(async |cancel| RecordedCluster::read(&settings, Access::Deploy, &cancel).await);
         let cluster = cluster.ok().flatten();
         next.extend(commands.to_first_sync(
             &settings,

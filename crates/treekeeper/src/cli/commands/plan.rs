@@ -19,7 +19,7 @@ use treekeeper_sync::snapshot::Snapshot;
 use crate::cli::client::{call, show_with};
 use crate::cli::flags::OnDriftArgs;
 use crate::cli::global::Global;
-use crate::cli::in_clone::{self, Clusters, Purpose};
+use crate::cli::in_clone::{self, Clusters, Completed, Purpose};
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
@@ -92,12 +92,21 @@ pub struct PlanArgs {
 }
 
 impl PlanArgs {
-    /// Returns the global options with what the clone supplies for these clusters.
-    fn in_clone(&self, global: &Global, clusters: Clusters<'_>) -> Result<Global, Problem> {
+    /// Returns the global options and the revision with what the clone supplies for these clusters.
+    fn in_clone(&self, global: &Global, clusters: Clusters<'_>) -> Result<Completed, Problem> {
         if let Some(directory) = &self.worktree {
-            return Ok(in_clone::for_worktree(global, clusters, directory));
+            return Ok(Completed {
+                global: in_clone::for_worktree(global, clusters, directory),
+                revision: None,
+            });
         }
-        in_clone::unless_remote(global, &self.server, clusters, Purpose::Plan)
+        in_clone::with_revision(
+            global,
+            &self.server,
+            clusters,
+            Purpose::Plan,
+            self.revision.as_deref(),
+        )
     }
 }
 
@@ -144,7 +153,9 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     let clusters = snapshot
         .as_ref()
         .map_or(Clusters::Selected, |it| Clusters::Snapshot(&it.cluster));
-    let global = &options.in_clone(global, clusters)?;
+    let Completed { global, revision } = options.in_clone(global, clusters)?;
+    let global = &global;
+    let preview = SyncPreview { revision, ..preview };
 
     // A plan that reads and writes no local files is an ordinary query, which a daemon can answer too.
     let has_files = options.out.is_some() || options.worktree.is_some() || options.against.is_some();
@@ -250,7 +261,12 @@ fn plan_fleet(
         return Err(Problem::usage("--fleet and --cluster cannot be combined"));
     }
 
-    let global = &options.in_clone(global, Clusters::All)?;
+    let Completed { global, revision } = options.in_clone(global, Clusters::All)?;
+    let global = &global;
+    let preview = &SyncPreview {
+        revision,
+        ..preview.clone()
+    };
     let mut plan: FleetPlan = match options.server.daemon(global)? {
         Some(daemon) => {
             let encoded = serde_json::to_string(preview).unwrap_or_else(|_| unreachable!("it is plain JSON"));

@@ -60,14 +60,17 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     // A hint that suggests another `rollback` repeats the user's `--reason`.
     hints::add(|reader| reader.add(Scope::Rollback, "--reason", options.action.why.reason.as_ref()));
 
-    let rollback = RollbackBody::new(options.target.clone(), options.flags.overrides.clone());
-
     let purpose = if options.dry_run {
-        Purpose::PlanOfCommit
+        Purpose::PlanOfRollback
     } else {
-        Purpose::Write
+        Purpose::Rollback
     };
-    let global = &in_clone::unless_remote(global, &options.server, options.clusters.scope(), purpose)?;
+    let clusters = options.clusters.scope();
+    let completed =
+        in_clone::with_revision(global, &options.server, clusters, purpose, Some(&options.target))?;
+    let global = &completed.global;
+    let target = completed.revision.unwrap_or_else(|| options.target.clone());
+    let rollback = RollbackBody::new(target, options.flags.overrides.clone());
 
     if options.dry_run {
         let preview = Preview::Rollback {

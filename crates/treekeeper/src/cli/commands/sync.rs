@@ -71,7 +71,10 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     } else {
         Purpose::Sync
     };
-    let global = &in_clone::unless_remote(global, server, Clusters::Selected, purpose)?;
+    let completed =
+        in_clone::with_revision(global, server, Clusters::Selected, purpose, revision.as_deref())?;
+    let global = &completed.global;
+    let revision = completed.revision;
 
     if options.dry_run {
         let preview = SyncPreview {

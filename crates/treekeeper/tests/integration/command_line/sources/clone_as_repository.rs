@@ -12,14 +12,14 @@ const LAYERS: &[(&str, &str)] = &[
 ];
 
 /// A machine that knows only the cluster, and whose home directory has the clones.
-struct Laptop {
-    fixture: Fixture,
+pub(super) struct Laptop {
+    pub fixture: Fixture,
     treekeeper: Treekeeper,
 }
 
 impl Laptop {
     /// Returns a laptop for a cluster that is deployed from the branch `live` of a layered repository.
-    fn new() -> Laptop {
+    pub fn new() -> Laptop {
         let fixture = Fixture::new();
         fixture.commit("first", LAYERS);
         fixture.repository.git(&["branch", "live"]);
@@ -29,7 +29,7 @@ impl Laptop {
         Laptop::of(fixture)
     }
 
-    fn of(fixture: Fixture) -> Laptop {
+    pub fn of(fixture: Fixture) -> Laptop {
         let treekeeper = Treekeeper::without_repository(fixture.connect());
         Laptop::running(fixture, treekeeper)
     }
@@ -40,7 +40,7 @@ impl Laptop {
     }
 
     /// Runs a script, in which `tk` also prints the exit code, and returns its output without the log lines.
-    fn run_raw(&self, script: &str) -> String {
+    pub fn run_raw(&self, script: &str) -> String {
         let script = format!(
             "exec 2>&1; git config --global user.name Ann; git config --global user.email ann@example.com
              tk() {{ treekeeper \"$@\" && echo '[0]' || echo \"[$?]\"; }}
@@ -56,13 +56,19 @@ impl Laptop {
     }
 
     /// Like `run_raw`, with words for what differs from run to run.
-    fn run(&self, script: &str) -> String {
+    pub fn run(&self, script: &str) -> String {
         self.fixture.words(&self.run_raw(script))
     }
 
-    /// Creates the clone `~/own`, which has the branch `live` and no remote.
-    fn clone_without_remote(&self) {
+    /// Creates the clone `~/own`, which has the branch `live` and no remote, and has deployed the cluster with 0.10.0.
+    pub fn clone_without_remote(&self) {
         self.run("git clone -q -b live $ORIGIN own && git -C own remote remove origin");
+        self.forget_repository();
+    }
+
+    /// Makes the cluster one of 0.10.0.
+    pub fn forget_repository(&self) {
+        self.fixture.session().delete("/treekeeper/safeguards");
     }
 }
 
@@ -98,14 +104,15 @@ fn clone_with_a_remote_reports_as_a_configured_machine() {
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/shop"]` to [ownership] in treekeeper.toml
-    hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair` (on a configured machine, or with --server)
+    hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     [0]
     "#);
 }
 
 #[test]
-fn clone_with_a_remote_cannot_write() {
+fn clone_cannot_deploy_until_a_configured_sync_records_the_repository() {
     let laptop = Laptop::new();
+    laptop.forget_repository();
     laptop.run(
         "git clone -q -b live $ORIGIN clone; cd clone; sed -i s/8/16/ prod/shop.zkx; git commit -qam More",
     );
@@ -123,30 +130,34 @@ fn clone_with_a_remote_cannot_write() {
     Saved: `treekeeper apply ../plan.json` (on a configured machine) applies exactly this plan, unless the cluster changes first.
     [0]
     hint: if the plan is as intended, deploy it: `treekeeper sync` (on a configured machine, or with --server)
+    Repository: REPOSITORY (the remote origin of this clone)
     next      deploy the newest commit: `treekeeper sync` (on a configured machine, or with --server)
-    error[TK1110]: no repository is configured, and a clone with a remote is only used for reading
-    hint: run the command on a configured machine, which has your team's checks and keys, or use --server; to configure this machine, set `url` in [git] of ~/.config/treekeeper/treekeeper.toml
+    error[TK1110]: this clone cannot deploy: the cluster has not recorded its repository and its safeguards yet
+    hint: sync once on the configured machine that has your team's checks and keys, even with nothing to deploy; if there is none, sync once with --url GIT_URL
     [64]
     "#);
 
     let before = laptop.fixture.freeze();
-    for command in [
-        "sync --adopt",
-        "rollback 1",
-        "apply ../plan.json",
-        "collections --create --yes",
-    ] {
+    for command in ["sync --adopt", "apply ../plan.json", "collections --create --yes"] {
         let text = laptop.run(&format!("cd clone; tk {command}"));
         assert!(text.ends_with("[64]"), "{command}: {text}");
     }
     assert_eq!(laptop.fixture.freeze(), before);
+
+    laptop
+        .fixture
+        .run("sync --branch live --path base:prod --overlay replace")
+        .expect(0);
+    assert_eq!(laptop.run("cd clone; tk sync -q"), "[0]");
 }
 
 #[test]
-fn clone_stands_for_the_remote_that_the_deployed_branch_tracks() {
+fn clone_prefers_the_remote_that_the_deployed_branch_tracks() {
     let laptop = Laptop::new();
+    laptop.forget_repository();
     assert_snapshot!(laptop.run(
-        "git clone -q -o team -b live $ORIGIN clone; cd clone; git remote add origin ../fork
+        "git clone -q -o team -b live $ORIGIN clone; git clone -q --bare $ORIGIN fork
+         cd clone; git remote add origin ../fork
          git checkout -qb work; tk plan"
     ), @r#"
     Repository: REPOSITORY (the remote team of this clone)
@@ -207,9 +218,8 @@ fn clone_without_a_remote_is_not_used_beside_a_daemon() {
     laptop.clone_without_remote();
     laptop.fixture.session().create("/treekeeper/leader", b"");
     assert_snapshot!(laptop.run("cd own; tk sync"), @"
-    note: this clone is not used as the repository: it has no remote, and the cluster has a daemon or a stage; for a daemon that is gone permanently, see `serve --retire`
-    error[TK1110]: no repository is configured
-    hint: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
+    error[TK1110]: this clone cannot deploy: the cluster has a daemon or a stage, which has not recorded its repository
+    hint: run the command on a configured machine, or use --server; for a daemon that is gone permanently, see `serve --retire`
     [64]
     ");
 }
@@ -247,6 +257,7 @@ fn clone_of_another_repository_is_ignored() {
 #[test]
 fn unusable_clone_gets_one_note() {
     let laptop = Laptop::new();
+    laptop.forget_repository();
     let elsewhere = laptop.run("tk plan");
     let note = |name: &str, options: &str, change: &str| {
         let text = laptop.run(&format!(
@@ -267,8 +278,8 @@ fn unusable_clone_gets_one_note() {
     let remote = |name: &str, url: &str| note(name, "", &format!("git remote set-url origin {url}"));
 
     assert_snapshot!([
-        note("shallow", "--depth 1", "true"),
-        note("single", "--single-branch", "true"),
+        note("shallow", "--depth 1", "git remote remove origin"),
+        note("single", "--single-branch", "git remote remove origin"),
         remote("gone", "../missing"),
         remote("plain", "http://ann:s3cret@127.0.0.1:1/shop.git"),
         remote("helper", "ext::id"),
@@ -346,6 +357,10 @@ fn clusters_of_stages_share_the_remote_of_the_clone() {
     let text = laptop
         .run_raw("git clone -q $ORIGIN clone; cd clone; tk fleet; tk plan --cluster dev-1; tk plan --fleet");
     assert_eq!(text.matches("[0]").count(), 3, "{text}");
+
+    // Only the cluster that is synced needs a record of the repository.
+    let text = laptop.run_raw("cd clone; tk sync --cluster dev-1 --path base");
+    assert!(text.ends_with("[0]"), "{text}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod branches;
 mod checkouts;
 pub(super) mod ciphertext;
 mod clone_as_repository;
+mod clone_remotes;
 mod directories;
 pub(super) mod fetches;
 pub(super) mod file_values;

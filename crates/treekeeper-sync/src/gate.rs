@@ -15,6 +15,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 mod undone;
+mod withheld;
 
 use std::collections::BTreeSet;
 
@@ -28,7 +29,7 @@ use treekeeper_model::{ClusterVersion, DataVersion, Intent, Observed, Revision, 
 
 use crate::action::Overrides;
 
-pub use admission::{Admission, PastSync, Withheld, replaced_before_heal};
+pub use admission::{Admission, PastSync, replaced_before_heal};
 pub use blocker::Blocker;
 pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;
@@ -39,6 +40,7 @@ pub use pauses::{Automatic, AutomaticWork};
 pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
 pub use undone::{ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
+pub use withheld::Withheld;
 
 /// How the commit to deploy relates to the deployed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -210,7 +210,8 @@ pub async fn pause_warning(connection: &Connection) -> Option<Line> {
     let text = if cluster.state.is_applying() {
         "this pause ends if a daemon or a sync finishes the incomplete sync; use `stop` to prevent that"
     } else if cluster.pause_note().is_none() {
-        "the cluster has no state that could record this pause, so any sync ends it; use `stop` to prevent that"
+        "the cluster has no state that could record this pause, so any sync ends it; use `stop` to \
+         prevent that"
     } else {
         return None;
     };

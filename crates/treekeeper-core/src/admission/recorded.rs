@@ -112,7 +112,8 @@ fn check_stage(
     }
     if !is_exempt(request) {
         let why = format!(
-            "the cluster belongs to stage {}, but this configuration does not assign the cluster to that stage",
+            "the cluster belongs to stage {}, but this configuration does not assign the cluster to \
+             that stage",
             printable(&stage.name)
         );
         gates.unguarded = Some((why, LiftBlocker::OutsideStages));

@@ -4,6 +4,7 @@ use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, SAFEGUARDS_PATH, Safeguard, SafeguardRecord, Safeguards};
 use treekeeper_sync::exchange::{ReadNode, update_own};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
+use treekeeper_sync::remedies;
 
 use super::connection::ClusterClient;
 use super::store::records;
@@ -27,9 +28,7 @@ pub(super) async fn record(
     }
     if !may_record(trigger, records) {
         if request.drops_lacking() && !records.lacking(configured).is_empty() {
-            let warning = "no safeguard was dropped, because only the daemon writes their record; repeat the \
-                           sync with `--server`, or retire the daemon";
-            receipt.warnings.push(warning.to_owned());
+            receipt.warnings.push(remedies::UNDROPPED_SAFEGUARDS.to_owned());
         }
         return;
     }

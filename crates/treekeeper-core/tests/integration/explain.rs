@@ -437,6 +437,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
         assert_eq!(find(name).unwrap().code.as_str(), code);
         let exit = match name {
             "stopped" => 5,
+            "paused" => 10,
             "not-converged" | "missing-hosts" => 4,
             _ => 3,
         };

@@ -10,6 +10,7 @@ use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Revision, Zxid, history, phrase};
 
 use super::undone::{Recurrence, UndoneChange};
+use super::withheld::Withheld;
 use super::{Relation, Target};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
@@ -64,15 +65,6 @@ pub struct Admission {
     pub history: Vec<history::Entry>,
     /// Why those entries are unknown.
     pub history_fault: Option<RecordFault>,
-}
-
-/// A commit that may not be deployed now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Withheld {
-    pub commit: Revision,
-    /// The reason; safe to print.
-    pub why: Phrase,
-    pub lift: LiftBlocker,
 }
 
 impl Admission {

@@ -103,10 +103,12 @@ fn a_pause_of_automatic_syncs_does_not_stop_a_heal() {
             since: now,
             spared: Vec::new(),
         };
-        automatic.refusal(&commit('1'), &cluster('1', None), &pauses)
+        automatic
+            .refusal(&commit('1'), &cluster('1', None), &pauses)
+            .is_some()
     };
-    assert_eq!(refusal(AutomaticWork::Sync), Some("automatic syncs are paused"));
-    assert_eq!(refusal(AutomaticWork::Heal), None);
+    assert!(refusal(AutomaticWork::Sync) && refusal(AutomaticWork::Command));
+    assert!(!refusal(AutomaticWork::Heal));
 }
 
 #[test]

@@ -245,7 +245,10 @@ fn after_restore(command: Command) -> Vec<Step> {
 
 fn safeguards(has_daemon: bool, command: Command) -> &'static str {
     match command {
-        Command::Serve => "add these settings to the daemon's configuration, and reload it",
+        Command::Serve => {
+            "add these settings to the daemon's configuration and reload it, or drop them with `treekeeper \
+             sync --server URL --outside-stages --adopt`"
+        }
         Command::Apply => "apply the plan on a machine that has these settings",
         _ if has_daemon => {
             "sync through the daemon with `--server URL`, or on a machine that has these settings"

@@ -149,7 +149,7 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
     match (lift, option) {
         (LiftBlocker::Turn, _) => "skips the stage's queue",
         (LiftBlocker::OutsideStages, _) => "skips the stage gates",
-        (LiftBlocker::Safeguards { .. }, _) => "skips these safeguards once",
+        (LiftBlocker::Safeguards { .. }, _) => "skips these safeguards once (with --adopt, for good)",
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
         (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
         (LiftBlocker::Canaries, _) => {

@@ -115,8 +115,8 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
              the status"
         }
         OverrideKind::OutsideStages => {
-            "Deploy even if the configuration lacks the stage or a safeguard that the cluster has recorded; with \
-             --adopt, remove those from the record"
+            "Deploy even if the configuration lacks the stage or a safeguard that the cluster has recorded; \
+             with --adopt, remove those from the record"
         }
         OverrideKind::RemoveConfigset => {
             "Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses \

@@ -87,17 +87,24 @@ impl<P: Process> Daemon<P> {
         {
             // If an application has refused the deployed files and no rollback was possible, the drift is a
             // restored backup or an operator's fix, and must stay.
-            match self
+            let unrepairable = self
                 .known
                 .reading()
-                .and_then(|reading| reading.ledger()?.why_unrepairable())
-            {
-                Some(why) if is_requested => {
-                    return Err(Problem::refused(why)
+                .and_then(|reading| reading.ledger()?.why_unrepairable());
+            let refusal = match unrepairable {
+                Some(why) => Some(
+                    Problem::refused(why)
                         .with_code(Code::FAILED_COMMIT)
-                        .with_hint("push a fix"));
+                        .with_hint("push a fix"),
+                ),
+                None => {
+                    let why = self.why_unguarded(connection.session()).await?;
+                    why.map(|why| Problem::refused(why).with_code(Code::PROMOTION))
                 }
-                Some(why) => self.known.heal_failure = Some(why),
+            };
+            match refusal {
+                Some(refusal) if is_requested => return Err(refusal),
+                Some(refusal) => self.known.heal_failure = Some(refusal.message().to_owned()),
                 None => {
                     heals = self
                         .heal(&bounds, &deployed, &receipt, automatic, connection, cancel)

@@ -42,14 +42,6 @@ impl<P: Process> Daemon<P> {
             return Ok(Vec::new());
         };
 
-        // A heal passes no admission, and needs the cluster's safeguards as a sync does.
-        if !plan.is_empty()
-            && let Some(why) = self.why_unguarded(connection.session()).await?
-        {
-            self.known.heal_failure = Some(why);
-            return Ok(Vec::new());
-        }
-
         let now = self.now();
         let heals = self.heals(connection.session()).await?;
         // The record of earlier heals decides which changes are reverted now, and which have to wait.
@@ -110,7 +102,9 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    async fn why_unguarded(&self, session: &SessionOf<P>) -> Result<Option<String>, Problem> {
+    /// Returns why the daemon may not heal. A heal passes no admission, and needs the cluster's safeguards as a sync
+    /// does.
+    pub(super) async fn why_unguarded(&self, session: &SessionOf<P>) -> Result<Option<String>, Problem> {
         let records = records::read(session).await?;
         let fault = records.safeguards.fault().map(ToString::to_string);
         Ok(fault.or_else(|| records.why_unguarded(&self.service.rules())))

@@ -1,5 +1,7 @@
 //! The summary that a command prints when it finishes.
 
+use std::sync::Arc;
+
 use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{
     CommandLine, NAMED_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
@@ -92,16 +94,17 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
             .or_else(|| not_compared(receipt).map(Line::Note)),
     );
 
-    if !matches!(receipt.outcome, Outcome::Applied) {
+    if !matches!(receipt.outcome, Outcome::Applied | Outcome::InSync) {
         return lines;
     }
-    let Some(plan) = &receipt.plan else {
+    // If the commit has the deployed tree, `same_tree` has already reported that.
+    let has_written = |plan: &&Arc<Plan>| {
+        matches!(receipt.outcome, Outcome::Applied) && (receipt.stays_at.is_none() || !plan.is_empty())
+    };
+    let Some(plan) = receipt.plan.as_ref().filter(has_written) else {
+        lines.splice(..0, notes(receipt));
         return lines;
     };
-    // The commit has the deployed tree, which `same_tree` has already reported.
-    if receipt.stays_at.is_some() && plan.is_empty() {
-        return lines;
-    }
 
     // Spared znodes stay although no file defines them.
     let spared = spared_texts(&plan.spared).into_iter();

@@ -85,7 +85,7 @@ fn check_is_skipped_once_or_the_safeguard_is_dropped() {
     assert_snapshot!(fixture.words(&laptop.run(&["sync", "--quiet"]).expect(3).stderr), @"
     refused[TK1026]: this configuration lacks safeguards that ci@runner recorded for the cluster: [[before_sync]] for /**
     hint: sync on a machine that has these settings
-    hint: or deploy <second short>, which skips these safeguards once: `treekeeper sync --revision <second short> --outside-stages`
+    hint: or deploy <second short>, which skips these safeguards once (with --adopt, for good): `treekeeper sync --revision <second short> --outside-stages`
     ");
 
     laptop.run(&["sync", "--outside-stages"]).expect(0);
@@ -156,7 +156,7 @@ fn daemon_without_a_safeguard_neither_deploys_nor_heals_until_it_is_dropped() {
     let server = format!("--server http://{} --token-file token", fixture.address());
     let status = || fixture.run(&format!("status {server}")).stdout;
 
-    wait("the refused heal", || status().contains("lacks safeguards"));
+    wait("the refused heal", || status().contains("Self-healing failed"));
     let next = fixture.push(2);
     wait("the refused sync", || {
         status().contains("the daemon's configuration")

@@ -368,6 +368,7 @@ async fn aftermath(scene: &Rc<Scene>) {
     };
     let ask = Ask {
         overrides: overrides.clone(),
+        on_drift: OnDrift::Overwrite,
         ..Ask::default()
     };
     let (plain, number) = actors::clean(scene, &ask).await;

@@ -396,6 +396,11 @@ impl Reconciler {
         self.schedule.drift != Drift::Off
     }
 
+    /// Returns whether self-healing is configured.
+    pub fn is_healing(&self) -> bool {
+        self.schedule.drift == Drift::Heal
+    }
+
     /// Returns whether the tree may have changed unnoticed, so that it must be compared before it is reported as in
     /// sync.
     pub fn is_unverified(&self) -> bool {

@@ -19,7 +19,6 @@ use treekeeper_sync::action::{Overrides, managed_root};
 use treekeeper_sync::gate::{HostRules, Policy};
 use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
 use treekeeper_sync::plan::{BatchLimits, DeleteBudget, WireSizes};
-use treekeeper_sync::reconciler::Drift;
 
 use super::access::acl_policy;
 use super::hooks;
@@ -49,8 +48,6 @@ pub struct SyncPolicy {
     repair: bool,
     pub hosts: HostRules,
     on_drift: Option<OnDrift>,
-    /// The mode without a flag or a key; the repository can make it stricter.
-    default_on_drift: OnDrift,
     backup: BackupRules,
     before_sync: Vec<Hook>,
     /// The steps that are required after a write.
@@ -113,7 +110,6 @@ impl SyncPolicy {
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
             on_drift: config.on_drift,
-            default_on_drift: OnDrift::Overwrite,
             backup: BackupRules {
                 bytes_max: match config.backup.bytes_max {
                     // The default grows with the server's request limit, so that the largest znode fits.
@@ -131,11 +127,8 @@ impl SyncPolicy {
         })
     }
 
-    /// Adapts the policy to a daemon with this drift mode; `requested` overrides the configuration.
-    pub fn for_daemon(&mut self, drift: Drift, requested: Option<OnDrift>) {
-        if drift == Drift::Report {
-            self.default_on_drift = OnDrift::Keep;
-        }
+    /// Adapts the policy to a daemon; `requested` overrides the configuration.
+    pub fn for_daemon(&mut self, requested: Option<OnDrift>) {
         self.repair = self.repairs(requested);
         self.on_drift = requested.or(self.on_drift);
         self.backup.is_required = true;
@@ -149,8 +142,7 @@ impl SyncPolicy {
 
     /// Returns the drift mode of a sync, given the mode that the repository file sets.
     pub fn on_drift(&self, request: &SyncRequest, repository: OnDrift) -> OnDrift {
-        self.chosen_on_drift(request)
-            .unwrap_or(self.default_on_drift.max(repository))
+        self.chosen_on_drift(request).unwrap_or(repository)
     }
 
     /// Returns the mode that a flag or the machine configuration sets.
@@ -214,8 +206,8 @@ impl SyncPolicy {
             bump: self.bump,
             within: None,
             reverts: None,
-            on_drift: self.on_drift(request, OnDrift::default()),
-            is_on_drift_default: self.chosen_on_drift(request).is_none(),
+            on_drift: self.chosen_on_drift(request),
+            refuses_conflicts: false,
             held: clearance.held.clone(),
             // The configured key would make every poll read the tree for as long as an orphan is in use.
             prunes_deployed: request.overrides.prune_roots && intent != Intent::Repair,

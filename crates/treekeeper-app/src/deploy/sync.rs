@@ -148,16 +148,17 @@ fn apply(
     }
 
     let mut options = options(syncer, repository, request, clearance);
-    // The saved `on_drift` already includes the repository's setting, which must not apply again.
-    options.is_on_drift_default = false;
-    // A mode that keeps drift has shaped the saved operations, so it cannot be replaced. The other modes plan
-    // the whole tree, so the request or a configured `refuse` can override them.
-    options.on_drift = match (saved.options.on_drift, request.overrides.on_drift) {
+    // A mode that keeps drift has shaped the saved operations, so it cannot be replaced: a stricter machine can
+    // only refuse their conflicts. The other modes plan the whole tree, so the request or a configured `refuse`
+    // can override them. The saved mode already includes the repository's setting.
+    options.refuses_conflicts =
+        saved.options.on_drift == OnDrift::Keep && options.on_drift > Some(OnDrift::Keep);
+    options.on_drift = Some(match (saved.options.on_drift, request.overrides.on_drift) {
         (saved, _) if saved.keeps() => saved,
         (_, Some(requested)) => requested,
-        (_, None) if options.on_drift == OnDrift::Refuse => OnDrift::Refuse,
+        (_, None) if options.on_drift == Some(OnDrift::Refuse) => OnDrift::Refuse,
         (saved, None) => saved,
-    };
+    });
     let context = syncer.context();
     syncer.job(
         Operation::apply(Arc::clone(saved), options, context),

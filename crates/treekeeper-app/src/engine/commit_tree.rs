@@ -91,7 +91,7 @@ impl CommitTree {
             desired: Arc::new(DesiredTree {
                 ownership: self.settings.ownership.clone(),
                 acl_rules: Arc::clone(&self.settings.acl_rules),
-                on_drift: self.settings.on_drift,
+                on_drift: self.settings.on_drift.unwrap_or_default(),
                 allowances: self.settings.allowances.as_slice().into(),
                 ..self.desired.clone()
             }),

@@ -45,8 +45,8 @@ pub struct RepositorySettings {
     pub acl_rules: Arc<[AclRule]>,
     pub allowances: Vec<Allowance>,
     pub encrypted: Vec<EncryptedFiles>,
-    /// The strictest mode of all layers.
-    pub on_drift: OnDrift,
+    /// The strictest mode of the layers that set one.
+    pub on_drift: Option<OnDrift>,
     pub warnings: Vec<Diagnostic>,
 }
 
@@ -70,7 +70,7 @@ impl RepositorySettings {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct Settings {
-    on_drift: OnDrift,
+    on_drift: Option<OnDrift>,
     delete: DeleteSettings,
     mount: Vec<Spanned<Mount>>,
     validate: Vec<RuleKeys>,

@@ -164,7 +164,7 @@ fn cluster(
     };
 
     let mut syncer = settings.syncer(connection, None, actor())?;
-    syncer.policy.for_daemon(schedule.drift, on_drift);
+    syncer.policy.for_daemon(on_drift);
     // Without `[clusters]` there is no shared git source, so the cluster caches its own commits.
     let repository = match membership.source {
         Some(_) => repository,

@@ -48,7 +48,7 @@ pub struct DesiredTree {
     pub allowances: Arc<[Allowance]>,
     /// The znodes whose data come from encrypted files.
     pub encrypted: Arc<BTreeMap<ZnodePath, Encrypted>>,
-    /// The strictest `on_drift` of the repository files.
+    /// The strictest `on_drift` that a repository file sets, or else the default.
     pub on_drift: crate::OnDrift,
 }
 

@@ -48,9 +48,9 @@ pub enum Bump {
 #[strum(serialize_all = "kebab-case", const_into_str)]
 pub enum OnDrift {
     /// Make the whole tree match the commit, after backing up the drift.
-    #[default]
     Overwrite,
     /// Write only the znodes that the commit changed.
+    #[default]
     Keep,
     /// Exit with 3 instead of overwriting any drift.
     Refuse,

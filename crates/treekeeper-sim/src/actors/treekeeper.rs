@@ -319,8 +319,8 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
             None => directory(scene),
         },
         on_drift: match scene.setting.bug {
-            Some(Bug::DriftOverwritten) => OnDrift::Overwrite,
-            _ => ask.on_drift,
+            Some(Bug::DriftOverwritten) => Some(OnDrift::Overwrite),
+            _ => Some(ask.on_drift),
         },
         rules: Rules {
             ownership: ownership(scene),

@@ -15,7 +15,7 @@ pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{NAMED_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase};
+use treekeeper_model::{NAMED_MAX, NAMED_REVIEW_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase};
 
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,
@@ -151,6 +151,16 @@ pub fn kept_text(plan: &Plan) -> Option<String> {
     paths.sort_unstable();
     let paths: Vec<String> = paths.iter().map(|path| escaped(path.as_str())).collect();
     (!paths.is_empty()).then(|| format!("drift is kept at {}", listed(&paths, NAMED_MAX)))
+}
+
+/// Returns a message that names the znodes whose drift is reverted, if any; safe to print.
+pub fn reverted_text(plan: &Plan) -> Option<String> {
+    // A later check may have taken a change out of the plan.
+    let written = plan.changes.iter().map(Change::path);
+    let mut paths = Vec::from_iter(written.filter(|path| plan.reverted_drift.contains(path)));
+    paths.sort_unstable();
+    let paths: Vec<String> = paths.iter().map(|path| escaped(path.as_str())).collect();
+    (!paths.is_empty()).then(|| format!("drift is overwritten at {}", listed(&paths, NAMED_REVIEW_MAX)))
 }
 
 /// Returns a line for each znode that both the commit and another client changed; safe to print.

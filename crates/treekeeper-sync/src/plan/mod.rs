@@ -95,7 +95,9 @@ pub struct Plan {
     pub losses: Vec<Loss>,
     /// The changes that were removed so that their drift is kept; ordered as `changes`.
     pub kept_drift: Vec<Change>,
-    /// Znodes that both the commit and another client changed; empty if all drift is overwritten.
+    /// The drifted znodes that a sync overwrites although the commit does not change them, apart from `conflicts`.
+    pub reverted_drift: BTreeSet<ZnodePath>,
+    /// Znodes that both the commit and another client changed; empty in a preview that overwrites all drift.
     pub conflicts: BTreeSet<ZnodePath>,
     /// The conflicts that `on_drift = "never-overwrite"` refuses; a plan with any must be refused.
     pub refused_conflicts: BTreeSet<ZnodePath>,

@@ -14,7 +14,7 @@ use treekeeper_model::OnDrift;
 /// `--on-drift`, which every command that plans a commit takes.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct OnDriftArgs {
-    /// How a sync handles drift [default: `on_drift` in the machine configuration or repository]
+    /// How a sync handles drift [default: `on_drift` in either configuration file, or keep]
     #[arg(id = "on_drift", long = "on-drift", value_name = "MODE", value_parser = choice::<OnDrift>())]
     pub asked: Option<OnDrift>,
 }

@@ -124,7 +124,7 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
         }
         OverrideKind::AllowDelete => "Allow this plan to delete up to N znodes and remove up to N properties",
         OverrideKind::OnDrift => {
-            "How a sync handles drift [default: `on_drift` in the machine configuration or repository]"
+            "How a sync handles drift [default: `on_drift` in either configuration file, or keep]"
         }
         OverrideKind::AllowReindex => {
             "Deploy a schema that breaks the indexes of this Solr configset (reindex afterward); repeatable"

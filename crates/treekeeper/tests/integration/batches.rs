@@ -299,7 +299,7 @@ fn manual_version_change_aborts_the_remaining_batches() {
 
 #[test]
 fn concurrent_edit_between_batches_triggers_a_new_plan() {
-    let (fixture, [_, new]) = fixture(SMALL);
+    let (fixture, [_, new]) = fixture(&format!("on_drift = 'overwrite'\n{SMALL}"));
     let running = held_at(&fixture, 2);
     // Sets and deletes come after creates, so these are still to come.
     fixture.write("/big/g011/n009", "{\"v\":9}");

@@ -148,6 +148,7 @@ impl Scenario {
         } else {
             Treekeeper::new(&connect, repository.path())
         };
+        treekeeper.configure("on_drift = \"overwrite\"\n");
         Scenario {
             session: OtherClient::connect(&connect),
             ephemerals: OtherClient::connect(&connect),

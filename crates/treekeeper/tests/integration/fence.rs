@@ -177,7 +177,9 @@ fn sync_fails_after_five_replans_under_continuous_edits() {
 fn concurrent_child_under_a_planned_delete_triggers_a_replan() {
     let (fixture, [_, after]) = fixture();
     fixture
-        .sync_with(&[], 0, || fixture.session().create("/app/gone/child", b""))
+        .sync_with(&["--on-drift", "overwrite"], 0, || {
+            fixture.session().create("/app/gone/child", b"")
+        })
         .expect(0);
     assert_eq!(fixture.proxy().counted(), 2);
     expect_after(&fixture, &after);

@@ -34,7 +34,7 @@ pub struct ExistingRepository {
     /// The top of the clone.
     top: PathBuf,
     pub ownership: Ownership,
-    on_drift: OnDrift,
+    on_drift: Option<OnDrift>,
     /// `None` if the files define no znode.
     desired: Option<DesiredTree>,
     rules: Rules,
@@ -81,7 +81,7 @@ impl ExistingRepository {
             encrypted: Vec::new(),
             top: git::top_of_clone(&absolute).unwrap_or(&absolute).to_owned(),
             ownership: rules.ownership.clone(),
-            on_drift: OnDrift::default(),
+            on_drift: None,
             desired: None,
             rules,
             limits: settings.read_limits(),
@@ -171,7 +171,7 @@ impl ExistingRepository {
     /// Warns of the settings that do not suit these new subtrees, and that the command leaves as they are.
     pub fn warnings(&self, roots: &[AdoptedSubtree]) -> Vec<String> {
         let mut warnings = Vec::new();
-        if self.on_drift != OnDrift::NeverOverwrite {
+        if self.on_drift != Some(OnDrift::NeverOverwrite) {
             warnings.push(format!(
                 "{SETTINGS_FILE} does not set `on_drift = \"never-overwrite\"`, so a sync can overwrite an \
                  application's changes to the adopted znodes"

@@ -58,12 +58,11 @@ pub struct Config {
     pub bump: Bump,
     /// Makes every sync compare the tree, even if the newest commit is already deployed.
     pub repair: bool,
-    /// How a sync handles drift: "overwrite" reverts it, "keep" writes only the commit's changes, "refuse"
+    /// How a sync handles drift: "keep" writes only the commit's changes, "overwrite" reverts the drift, "refuse"
     /// blocks a sync that would overwrite it, and "never-overwrite" is like "keep" but blocks a sync with a
-    /// conflict. This key overrides `on_drift` in the repository file, which can only make the default
-    /// stricter.
+    /// conflict.
     ///
-    /// Not set: "overwrite", or "keep" for a daemon that reports drift.
+    /// Not set: `on_drift` in the repository file, or else "keep".
     #[schemars(example = &"keep")]
     pub on_drift: Option<OnDrift>,
     /// The kinds of `[[allow]]` entries that this cluster accepts from commits: "reindex", "prune" and "delete".

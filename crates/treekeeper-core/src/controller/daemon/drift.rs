@@ -231,6 +231,11 @@ impl<P: Process> Daemon<P> {
         if let Some((cluster, _)) = &mut self.known.cluster {
             cluster.drift = Drift::of(&plan.kept_drift, plan.acls.reported.len());
         }
+
+        // A sync keeps drift, and no watch reports it again.
+        if self.reconciler.is_healing() && !plan.kept_drift.is_empty() {
+            self.handle_event(Event::CompareBy(self.now()));
+        }
     }
 
     /// Plans the deployed commit against the live tree, or against the subtree `within`.

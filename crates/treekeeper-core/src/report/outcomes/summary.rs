@@ -7,7 +7,7 @@ use treekeeper_model::{
     CommandLine, NAMED_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
 };
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text};
+use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text, reverted_text};
 use treekeeper_sync::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use treekeeper_sync::remedies::safe_steps;
 
@@ -76,6 +76,7 @@ pub fn drift_notes(receipt: &Receipt) -> Vec<Line> {
     };
     let notes = kept_text(plan)
         .into_iter()
+        .chain(reverted_text(plan))
         .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
     notes.map(|text| Line::Text(format!("note: {text}"))).collect()
 }

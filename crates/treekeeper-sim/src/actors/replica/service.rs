@@ -150,6 +150,7 @@ impl Service {
             Task::Restore(_) => Ask::default(),
             Task::Compare(deployed, within) => Ask {
                 mode: Some(Mode::Plan),
+                on_drift: OnDrift::Overwrite,
                 again: again(deployed, within.clone(), None),
                 ..Ask::default()
             },
@@ -159,6 +160,7 @@ impl Service {
                     ..Admission::default()
                 },
                 repair: true,
+                on_drift: OnDrift::Overwrite,
                 again: again(deployed, None, Some(reverts.clone())),
                 ..Ask::default()
             },

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::Phase;
 use treekeeper_model::protect::Protection;
-use treekeeper_model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
+use treekeeper_model::{Allowed, DesiredTree, LiveTree, Revision, ZnodePath};
 use treekeeper_sources::layer;
 
 use crate::gate;
@@ -112,14 +112,10 @@ fn needed_commit(
     live: &LiveTree,
 ) -> Option<Revision> {
     let deployment = commit.deployment(reading);
-    let options = deployment.options;
 
     // Earlier commits are not needed if nothing has to be backed up or told from drift, unless znodes are
     // unreadable or edits of files under `[ownership]` may need a warning.
-    let only_creates = plan.counts().create == plan.changes.len();
-    let overwrites = deployment.on_drift() == OnDrift::Overwrite && options.held.paths.is_empty();
-    let is_plain = plan.changes.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
-    if is_plain && plan.denied.is_empty() && !deployment.has_owned_files() {
+    if plan.changes.is_empty() && plan.denied.is_empty() && !deployment.has_owned_files() {
         return None;
     }
 

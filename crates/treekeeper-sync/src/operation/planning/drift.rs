@@ -8,15 +8,15 @@ use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
 use crate::plan::{Change, DriftCheck, Origins, Plan};
+use crate::solr::layout::configset_of;
 
 impl Deployment<'_> {
     /// Returns how this operation handles drift.
     pub fn on_drift(&self) -> OnDrift {
-        let options = &self.options;
-        let mut mode = options.on_drift;
-        if options.is_on_drift_default {
-            mode = mode.max(self.repository_on_drift());
-        }
+        let mode = self
+            .options
+            .on_drift
+            .unwrap_or_else(|| self.repository_on_drift());
         // At the deployed commit only `--overwrite` makes a sync compare the tree, and it must not repair the rest.
         let only_overwrites = || {
             !self.policy.overrides.overwrite.is_empty()
@@ -36,7 +36,8 @@ impl Deployment<'_> {
         let options = &self.options;
         let mode = self.on_drift();
         let is_rollback = self.policy.intent == Intent::Rollback;
-        if options.reverts.is_none()
+        // A preview that keeps nothing needs no marks, since it lists the drift under its own heading.
+        if options.mode != Mode::Apply
             && mode == OnDrift::Overwrite
             && options.held.paths.is_empty()
             && !is_rollback
@@ -88,6 +89,7 @@ impl Deployment<'_> {
                 is_held(path)
                     && (!commits.change(path) || extra.contains(path))
                     && !self.policy.overrides.overwrite.contains(path)
+                    && !self.removes_configset_of(path)
             });
         }
 
@@ -97,9 +99,15 @@ impl Deployment<'_> {
                 .iter()
                 .filter(|change| commits.is_drift(change, live));
             let drifted = drifted.map(|change| change.path().clone());
-            plan.conflicts = drifted
-                .filter(|path| keeps || is_rollback || commits.change(path))
-                .collect();
+            (plan.conflicts, plan.reverted_drift) =
+                drifted.partition(|path| keeps || is_rollback || commits.change(path));
+        }
+        if options.refuses_conflicts {
+            let unnamed = plan.changes.iter().filter(|change| !self.may_overwrite(change));
+            let refused = unnamed
+                .map(Change::path)
+                .filter(|path| plan.conflicts.contains(path));
+            plan.refused_conflicts = refused.cloned().collect();
         }
         if options.reverts.is_none() && mode.keeps() {
             self.merge_shared_json(plan, commits);
@@ -107,6 +115,18 @@ impl Deployment<'_> {
 
         // The removed changes no longer count against the delete budget.
         plan.discount_kept_drift(desired);
+    }
+
+    /// Returns whether this rollback was asked to remove the configset of a znode. An earlier rollback may have kept
+    /// it, which made it drift.
+    fn removes_configset_of(&self, path: &ZnodePath) -> bool {
+        let named = &self.policy.overrides.remove_configset;
+        if self.policy.intent != Intent::Rollback || named.is_empty() {
+            return false;
+        }
+        configset_of(path).is_some_and(|configset| {
+            named.iter().any(|name| name == configset.name()) && self.desired.tree.find(&configset).is_none()
+        })
     }
 
     /// Warns the reader of a plan about the znodes whose drift is unknown, because their ACLs deny reading them.

@@ -147,6 +147,12 @@ impl Progress<'_> {
 /// Adds the changes of `part` that a plan lacks, with the facts that are needed to show and mask them.
 fn include(plan: &mut Plan, part: Plan) {
     let written = part.changes.iter().map(Change::path);
+    plan.reverted_drift.extend(
+        written
+            .clone()
+            .filter(|path| part.reverted_drift.contains(path))
+            .cloned(),
+    );
     plan.conflicts
         .extend(written.filter(|path| part.conflicts.contains(path)).cloned());
     plan.neighbors.extend(part.neighbors);

@@ -32,9 +32,10 @@ pub struct SyncOptions {
     pub within: Option<ZnodePath>,
     /// The only drift to revert; `None` for all drift.
     pub reverts: Option<BTreeSet<DriftFingerprint>>,
-    pub on_drift: OnDrift,
-    /// Whether `on_drift` is only a default, which the repository can make stricter.
-    pub is_on_drift_default: bool,
+    /// The mode that a flag, the machine configuration or a saved plan sets; `None` leaves it to the repository.
+    pub on_drift: Option<OnDrift>,
+    /// Whether conflicts are refused under `keep`, because a stricter machine applies a saved plan.
+    pub refuses_conflicts: bool,
     pub held: HeldDrift,
     /// Whether the orphans of a commit that is already deployed are pruned, without a repair.
     pub prunes_deployed: bool,

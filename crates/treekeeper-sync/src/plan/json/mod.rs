@@ -168,6 +168,7 @@ fn change<'a>(
         decrypted: plan.secret.has(path),
         acl: plan.acls.created.get(path).map(|acl| acl.labels()),
         conflict: plan.conflicts.contains(path),
+        reverts_drift: plan.reverted_drift.contains(path),
         origin: about
             .origins
             .and_then(|origins| origins.at(index))

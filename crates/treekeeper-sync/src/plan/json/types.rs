@@ -124,6 +124,9 @@ pub(super) struct Change<'a> {
     /// Both the commit and somebody else changed the znode; the commit wins.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub conflict: bool,
+    /// The sync has overwritten drift in a znode that the commit does not change; a preview has `origin` instead.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reverts_drift: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String", extend("enum" = ["commit", "drift", "commit-and-drift"]))]
     pub origin: Option<&'static str>,

@@ -106,9 +106,14 @@ pub struct SavedOptions {
     pub only_prunes: bool,
     /// Which commits bump the version of `/hosts`.
     pub bump: Bump,
-    /// Absent for `overwrite`, so that 0.2.0 reads the plans that it can apply.
-    #[serde(default)]
+    /// How the plan handles drift.
+    #[serde(default = "unstated_on_drift")]
     pub on_drift: OnDrift,
+}
+
+/// Returns the mode of a plan that states none: releases up to 0.10.0 left `overwrite` out.
+fn unstated_on_drift() -> OnDrift {
+    OnDrift::Overwrite
 }
 
 /// One operation of a saved plan.

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 
 use treekeeper_model::acl::Acl;
 use treekeeper_model::secrets::{SecretNames, first_release};
-use treekeeper_model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
+use treekeeper_model::{HashKey, Revision, Text, Value, ZnodePath, Zxid, decode};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
 use crate::plan::json::{orphan, spared, string, text, write_item, write_value};
@@ -115,9 +115,7 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
     if saving.options.only_prunes {
         out.write_str(",\"only_prunes\":true")?;
     }
-    if saving.options.on_drift != OnDrift::Overwrite {
-        write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
-    }
+    write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
     out.write_str("}")?;
     // The key of this file's hashes is stored so that they can be recomputed when the plan is applied.
     field(out, "key", &saving.key.hex())?;

@@ -135,10 +135,10 @@ pub const STORY: &[Chapter] = &[
     },
     Chapter {
         title: "Drift",
-        why: "Someone edits the live tree. The plan shows the drift, and a repair reverts it.",
+        why: "Someone edits the live tree. The diff shows the drift, and a repair reverts it.",
         acts: &[
             Run("treekeeper set /shop workers=99", All, Exit::Done),
-            Run("treekeeper plan", All, Exit::Done),
+            Run("treekeeper diff", All, Exit::Done),
             Run("treekeeper sync --repair", Last(1), Exit::Done),
         ],
     },
@@ -189,7 +189,7 @@ pub const STORY: &[Chapter] = &[
                 Last(1),
                 Exit::Done,
             ),
-            Run("treekeeper sync --repair", Last(2), Exit::Done),
+            Run("treekeeper sync --repair", Last(3), Exit::Done),
             Run("treekeeper restore 12", Last(2), Exit::Done),
             Run("treekeeper capture", First(2), Exit::Done),
             Run("git commit -qam 'Keep the hotfix'", All, Exit::Done),

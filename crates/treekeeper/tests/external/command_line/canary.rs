@@ -179,6 +179,7 @@ const LOOKS: &[&[&str]] = &[
 #[test]
 fn secrets_never_appear_in_output_files_or_state_znodes() {
     let fixture = fixture();
+    fixture.overwrite_drift();
     fixture.treekeeper.file("f.zk", tree("five"));
     let mut law = Law::default();
     let look = |law: &mut Law| {

@@ -423,6 +423,7 @@ fn snapshot_plan_treats_unreadable_znodes_like_a_live_plan() {
     let file = file.to_str().expect("UTF-8");
     for (protected, exit) in [("[]", 1), ("['/a/private']", 0)] {
         fixture.configure(&format!("[delete]\nprotect = {protected}\n"));
+        fixture.overwrite_drift();
         fixture.treekeeper.run(&["export", "--snapshot", file]).expect(0);
         let live = fixture.treekeeper.run(&["plan"]).expect(exit);
         let over = fixture.treekeeper.run(&["plan", "--against", file]).expect(exit);

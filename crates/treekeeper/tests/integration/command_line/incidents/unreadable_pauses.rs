@@ -79,6 +79,7 @@ fn an_automatic_rollback_keeps_drift_while_the_pauses_are_unreadable() {
 #[test]
 fn sync_warns_that_a_heal_pause_is_ignored_without_the_deployed_commit() {
     let fixture = with_hotfix();
+    fixture.overwrite_drift();
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
     fixture.commit("rewritten", &[("a.zk", "/a\n  n = 1\n/b\n  n = 3\n")]);

@@ -14,6 +14,7 @@ const BYTES: &[u8] = b"\xff\0 no text";
 /// Returns a cluster where sync 2 has overwritten `/app` and deleted `/app/theirs` with its child.
 fn overwritten() -> Fixture {
     let fixture = Fixture::synced(&FILES);
+    fixture.overwrite_drift();
     fixture.session().set("/app", b"{ \"n\": 7 }");
     fixture.session().create("/app/theirs", b"");
     fixture.session().create("/app/theirs/blob", BYTES);
@@ -194,7 +195,7 @@ fn sync_warns_and_continues_when_no_backup_is_stored() {
     fixture.session().set("/app", b"theirs");
     assert!(
         fixture
-            .said(&["plan"])
+            .said(&["plan", "--on-drift", "overwrite"])
             .contains("ZooKeeper denies creating in /treekeeper/backups")
     );
     fixture.session().set("/app", b"{\"n\":1}");

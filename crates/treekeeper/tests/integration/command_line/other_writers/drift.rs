@@ -79,6 +79,7 @@ fn diff_shows_drift_with_modification_times() {
 #[test]
 fn plan_diff_status_and_dry_run_report_the_same_drift() {
     let fixture = drifted();
+    fixture.overwrite_drift();
     let plain = |text: String| {
         text.lines()
             .map(|line| without_hashes(line.split("  (written").next().unwrap_or_default()) + "\n")
@@ -189,6 +190,7 @@ fn diff_reports_errors_in_every_format() {
 #[test]
 fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     let fixture = drifted();
+    fixture.overwrite_drift();
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
@@ -226,6 +228,7 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     ~ /a
     + /a/b
     - /z/extra
+    note: drift is overwritten at /a, /a/b, /z/extra
     Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(fixture.session().json("/a")["n"], json!(1));
@@ -234,6 +237,7 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
 #[test]
 fn a_plan_separates_drift_from_the_changes_of_the_commit() {
     let fixture = drifted();
+    fixture.overwrite_drift();
     fixture.commit(
         "second",
         &[
@@ -317,6 +321,7 @@ fn manually_deleted_znode_is_classified_as_drift() {
     let a = "/a\n  n = 1\n  password = 'canary-hunter2'\n  /b\n    m = 1\n  /c\n    x = 1\n";
     for path in ["/a/b", "/z"] {
         let fixture = Fixture::synced(FILES);
+        fixture.overwrite_drift();
         fixture.session().delete(path);
         fixture.commit("second", &[("a.zk", a), ("z.zk", "/z\n")]);
         let reported: Value =

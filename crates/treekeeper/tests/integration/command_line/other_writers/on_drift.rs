@@ -1,6 +1,7 @@
 //! `on_drift`: what a sync does with changes that others made.
 
 use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
 
 use crate::command_line::program::json::check;
 use crate::support::fixture::Fixture;
@@ -67,6 +68,130 @@ fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
 }
 
+/// Returns whether the cluster of `drifted` has the commit's changes, and still the drift in other znodes.
+fn keeps_drift(fixture: &Fixture) -> bool {
+    let value = |name: &str| fixture.session().json(&format!("/app/{name}"))["n"].clone();
+    assert_eq!([value("both"), value("ours")], [2, 2]);
+    let kept = [
+        value("theirs") == 7,
+        fixture.session().exists("/app/new"),
+        !fixture.session().exists("/app/gone"),
+    ];
+    assert_eq!(kept, [kept[0]; 3]);
+    kept[0]
+}
+
+/// Adds a repository file to the commit of `drifted`.
+fn commit_settings(fixture: &Fixture, settings: &str) {
+    let tree = FIRST.replacen("n = 1", "n = 2", 2);
+    fixture.commit("settings", &[("a.zk", &tree), ("treekeeper.toml", settings)]);
+}
+
+#[test]
+fn drift_is_kept_unless_a_configuration_file_says_overwrite() {
+    const OVERWRITE: &str = "on_drift = 'overwrite'\n";
+    for (machine, repository, is_kept) in [
+        ("", "", true),
+        (OVERWRITE, "", false),
+        ("", OVERWRITE, false),
+        ("on_drift = 'keep'\n", OVERWRITE, true),
+    ] {
+        for commands in [&["sync"][..], &["plan --out plan.json", "apply plan.json"]] {
+            let fixture = drifted();
+            fixture.configure(machine);
+            commit_settings(&fixture, repository);
+            for command in commands {
+                fixture.run(command).expect(0);
+            }
+            assert_eq!(
+                keeps_drift(&fixture),
+                is_kept,
+                "{machine} {repository} {commands:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn layer_without_on_drift_leaves_the_mode_to_the_others() {
+    for (upper, is_kept) in [("", false), ("on_drift = 'keep'\n", true)] {
+        let fixture = Fixture::new();
+        fixture.configure("git.path = ['base', 'prod']\n");
+        let mut files = vec![
+            ("base/a.zk", "/app\n"),
+            ("base/treekeeper.toml", "on_drift = 'overwrite'\n"),
+            ("prod/treekeeper.toml", upper),
+        ];
+        fixture.commit("first", &files);
+        fixture.said(&["sync"]);
+
+        fixture.session().create("/app/new", b"only here");
+        files.push(("README.md", "words"));
+        fixture.commit("second", &files);
+        fixture.said(&["sync"]);
+        assert_eq!(fixture.session().exists("/app/new"), is_kept);
+    }
+}
+
+#[test]
+fn daemon_keeps_drift_unless_it_heals_or_the_repository_says_overwrite() {
+    for (drift, repository, is_kept) in [
+        ("off", "", true),
+        ("report", "", true),
+        ("heal", "", false),
+        ("report", "on_drift = 'overwrite'\n", false),
+    ] {
+        let fixture = drifted();
+        commit_settings(&fixture, repository);
+        let _daemon = fixture.serve_on_webhooks(&["--drift", drift]);
+        wait("the sync", || fixture.session().json("/app/ours")["n"] == 2);
+        wait("the heal", || is_kept || !fixture.session().exists("/app/new"));
+        fixture.wait_until_idle();
+        assert_eq!(keeps_drift(&fixture), is_kept, "{drift} {repository}");
+    }
+}
+
+#[test]
+fn rollback_keeps_drift_by_default() {
+    let fixture = drifted();
+    fixture.said(&["sync"]);
+    fixture.said(&["rollback", "1"]);
+    assert_eq!(fixture.session().json("/app/ours")["n"], 1);
+    assert_eq!(fixture.session().json("/app/theirs")["n"], 7);
+}
+
+#[test]
+fn sync_names_the_drift_that_it_overwrites() {
+    let notes = |fixture: &Fixture, flags: &[&str]| {
+        let said = fixture.said(&[&["sync"], flags].concat());
+        Vec::from_iter(said.lines().filter(|line| line.starts_with("note:"))).join("\n")
+    };
+    let fixture = drifted();
+    assert_snapshot!(notes(&fixture, &["--on-drift", "overwrite"]), @"
+    note: drift is overwritten at /app/gone, /app/gone/child, /app/new, /app/theirs
+    note: conflict: /app/both was also changed in ZooKeeper, and the commit takes precedence
+    ");
+
+    fixture.session().delete_tree("/app/ours");
+    assert_snapshot!(notes(&fixture, &["--repair"]), @"note: drift is overwritten at /app/ours");
+}
+
+#[test]
+fn stricter_machine_refuses_the_conflicts_of_a_saved_plan() {
+    let fixture = drifted();
+    fixture.printed(&["plan", "--out", "plan.json"]);
+    for mode in ["refuse", "never-overwrite"] {
+        fixture.configure(&format!("on_drift = '{mode}'\n"));
+        let said = fixture.refusal(&["apply", "plan.json"], 3);
+        assert!(
+            said.contains("both git and another client changed /app/both"),
+            "{said}"
+        );
+    }
+    fixture.said(&["apply", "plan.json", "--on-drift", "keep"]);
+    assert!(keeps_drift(&fixture));
+}
+
 #[test]
 fn keep_policy_recreates_the_deleted_parent_of_a_changed_znode() {
     let fixture = drifted();
@@ -100,7 +225,7 @@ fn refuse_policy_lists_drift_and_writes_nothing() {
 fn saved_plan_records_the_keep_policy() {
     let fixture = drifted();
     fixture.printed(&["plan", "--on-drift", "keep", "--out", "keep.json"]);
-    fixture.printed(&["plan", "--out", "all.json"]);
+    fixture.printed(&["plan", "--on-drift", "overwrite", "--out", "all.json"]);
     fixture.refusal(&["apply", "all.json", "--on-drift", "refuse"], 3);
     fixture.refusal(&["apply", "keep.json", "--on-drift", "refuse"], 64);
     fixture.said(&["apply", "keep.json"]);

@@ -33,6 +33,7 @@ fn solr() -> Fixture {
 #[test]
 fn application_owned_znodes_are_neither_written_nor_reported_as_drift() {
     let fixture = solr();
+    fixture.overwrite_drift();
     let theirs = [Acl::new(Permissions::ALL, "digest", "solr:none")];
     let client = fixture.session().client();
     wait(client.create("/configs/a/overlay", b"x", &theirs, CreateMode::Persistent)).unwrap();

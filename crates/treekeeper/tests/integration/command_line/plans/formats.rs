@@ -45,6 +45,7 @@ fn shown(fixture: &Fixture, command: &[&str], format: &str) -> String {
 #[test]
 fn plan_diff_and_dry_run_show_the_same_plan_in_every_format() {
     let fixture = drifted();
+    fixture.overwrite_drift();
     assert_snapshot!(shown(&fixture, &["diff"], "text"), @"
     Drift since the last sync:
     ~ /a

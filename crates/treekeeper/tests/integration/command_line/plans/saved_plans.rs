@@ -51,7 +51,7 @@ fn plan_file_is_readable_json_with_mode_0600() {
     "zookeeper":"SERVER/CHROOT",
     "repository":"<first>",
     "commit":"<second>",
-    "options":{"path":".","overlay":"merge","prune_roots":false,"bump":"commit"},
+    "options":{"path":".","overlay":"merge","prune_roots":false,"bump":"commit","on_drift":"keep"},
     "key":"HEX",
     "hosts":{"version":"<first>","data_version":1},
     "state":{"data_version":1,"czxid":N},
@@ -171,6 +171,7 @@ fn saved_plan_is_applied_unchanged_and_only_once() {
 #[test]
 fn stale_plan_reports_every_change_and_writes_nothing() {
     let fixture = planned();
+    fixture.run("plan --on-drift overwrite --out plan.json").expect(0);
     fixture.session().set("/a", b"{\"n\":5}");
     fixture.session().set("/a/b", b"{\"by\":\"hand\"}");
     fixture.session().delete("/a/c");

@@ -24,7 +24,7 @@ fn config_show_prints_defaults_without_config_files() {
     lock_wait = "0s"                             # default
     bump = "commit"                              # default
     repair = false                               # default
-    # on_drift                                   # not set: "overwrite", or "keep" for a daemon that reports drift
+    # on_drift                                   # not set: `on_drift` in the repository file, or else "keep"
     allow_from_git = []                          # default
     mount = []                                   # default
     after_sync = []                              # default

@@ -96,21 +96,18 @@ fn demo_output_matches_snapshot() {
        # both hosts deploy the change
 
     5. Drift
-       Someone edits the live tree. The plan shows the drift, and a repair reverts
+       Someone edits the live tree. The diff shows the drift, and a repair reverts
        it.
        $ treekeeper set /shop workers=99
        Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
        note: /shop is managed: a later sync can revert any difference from ce9c027d9c94 as drift, unless [ownership] allows the difference
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       $ treekeeper plan
-       Plan for commit ce9c027d9c94 "A bigger pool" (branch main):
+       $ treekeeper diff
        Drift since the last sync:
-       ~ /shop
+       ~ /shop  (written TIME, zxid 0xSESSION)
            ~ workers: live 99, git 4
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
-       note: 1 znode would be backed up first, because the data is not in git
-       note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync does not revert
        hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
@@ -204,6 +201,7 @@ fn demo_output_matches_snapshot() {
        $ treekeeper sync --repair
        ...
        ~ /configs/shop/stopwords.txt
+       note: drift is overwritten at /configs/shop/stopwords.txt
        Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Add a stop word").
        $ treekeeper restore 12
        ...

@@ -125,7 +125,7 @@ fn sync_help_matches_snapshot() {
               Repair drift, even if the commit is already deployed
 
           --on-drift <MODE>
-              How a sync handles drift [default: `on_drift` in the machine configuration or repository]
+              How a sync handles drift [default: `on_drift` in either configuration file, or keep]
 
               Possible values:
               - overwrite:       Make the whole tree match the commit, after backing up the drift

@@ -147,6 +147,7 @@ const STORY: &[(&str, i32, &str)] = &[
 #[test]
 fn json_output_of_every_command_matches_its_schema() {
     let fixture = Fixture::new();
+    fixture.overwrite_drift();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let directory = fixture.treekeeper.home();
     for (name, text) in [("more.zk", "/more\n"), ("wrong.zk", "/more\n/more\n")] {

@@ -246,6 +246,7 @@ fn syncing_from_a_different_repository_requires_adopt() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    warning: on_drift = "keep" does not apply, because this commit cannot be compared with the deployed commit <first short>: any drift is overwritten
     Saved 1 znode in backup 2; `treekeeper restore 2 --url OTHER` restores the data.
     ~ /a
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").

@@ -49,7 +49,7 @@ fn later_directories_override_earlier_directories() {
     assert!(refused.contains("refused[TK1014]"), "{refused}");
     fixture.configure("[git]\npath = ['base', 'envs/prod']\n");
     fixture.session().create("/only/extra", b"");
-    let plan = fixture.printed(&["plan"]);
+    let plan = fixture.printed(&["plan", "--on-drift", "overwrite"]);
     assert!(plan.contains("\n- /only/extra\n"), "{plan}");
 }
 

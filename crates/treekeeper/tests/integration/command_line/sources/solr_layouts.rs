@@ -105,6 +105,7 @@ fn ignored_gitkeep_is_deleted_with_its_directory() {
 #[test]
 fn files_written_by_solr_apis_are_kept_unless_defined_in_git() {
     let fixture = Fixture::new();
+    fixture.overwrite_drift();
     deploy(&fixture, MOUNT, &[CONFIG, ("solr/shop/params.json", "{}")]);
     for name in [
         "_schema_analysis_synonyms_en.json",

@@ -98,6 +98,7 @@ fn pruning_spares_roots_with_ephemeral_znodes() {
 #[test]
 fn unreadable_znodes_outside_git_do_not_block_a_sync_if_protected() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
+    fixture.overwrite_drift();
     let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/vault", "/a/private", "/a/secret"] {
         if path != "/vault" {
@@ -115,6 +116,7 @@ fn unreadable_znodes_outside_git_do_not_block_a_sync_if_protected() {
     hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
     fixture.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
+    fixture.overwrite_drift();
     assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>

@@ -151,6 +151,7 @@ fn sync_preserves_host_znodes_and_extra_hosts_properties() {
 #[test]
 fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n    /c\n    /d\n  /keep\n")]);
+    fixture.overwrite_drift();
     fixture.session().create_ephemeral("/a/b/c/alive", b"{}");
     fixture.session().create_ephemeral("/a/direct", b"{}");
     fixture.session().create("/a/b/d/old", b"{}");
@@ -189,6 +190,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     note: /a/b is kept: it contains ephemeral znodes
     note: /a/b/c/alive is kept: it is ephemeral (session 0xSESSION)
     note: /a/direct is kept: it is ephemeral (session 0xSESSION)
+    note: drift is overwritten at /a/b/d/old, /a/b/persistent
     Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(kept(&fixture), before);
@@ -291,6 +293,7 @@ fn version_false_skips_the_convergence_check() {
 #[test]
 fn drift_persists_until_sync_repair() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    fixture.overwrite_drift();
     let before = fixture.freeze_tree();
     fixture.session().set("/a", br#"{"n":7}"#);
     fixture.session().delete("/a/c");
@@ -328,6 +331,7 @@ fn drift_persists_until_sync_repair() {
     ~ /a
     + /a/c
     - /a/extra
+    note: drift is overwritten at /a, /a/c, /a/extra
     Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
     let data = |frozen: Frozen| -> Vec<_> {

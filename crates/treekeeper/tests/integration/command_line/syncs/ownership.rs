@@ -37,6 +37,7 @@ fn syncing_a_different_path_requires_adopt() {
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
+    warning: on_drift = "keep" does not apply, because this commit cannot be compared with the deployed commit <first short>: any drift is overwritten
     Saved 2 znodes in backup 2; `treekeeper restore 2 --path staging` restores the data.
     ~ /app
     - /app/keep
@@ -187,6 +188,7 @@ fn sync_that_another_process_has_seen_first_suspects_no_restore() {
 #[test]
 fn nested_cluster_below_a_managed_root_is_protected() {
     let fixture = Fixture::synced(&[("a.zk", "/teams\n  n = 1\n  /web\n")]);
+    fixture.overwrite_drift();
     let repository = Repository::new();
     repository.commit(&[("w.zk", "/pool\n  size = 1\n")]);
     let theirs = Treekeeper::new(&format!("{}/teams/web", fixture.connect()), repository.path())

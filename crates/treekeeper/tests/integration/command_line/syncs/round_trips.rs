@@ -82,6 +82,7 @@ fn sync_and_status_use_a_bounded_number_of_round_trips() {
 #[test]
 fn sync_reads_the_tree_only_after_acquiring_the_lock() {
     let fixture = Fixture::new();
+    fixture.overwrite_drift();
     commit_configsets(&fixture, 0);
     fixture.run("sync").expect(0);
     let holder = "/ZktoolsLocks/,hosts/holder-lock--0000000000";

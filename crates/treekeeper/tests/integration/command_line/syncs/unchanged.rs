@@ -101,6 +101,7 @@ fn changed_tree_bumps_the_version_after_an_unchanged_commit() {
 #[test]
 fn repair_of_an_unchanged_tree_does_not_bump_the_version() {
     let fixture = fixture("bump = 'tree'\n");
+    fixture.overwrite_drift();
     fixture.session().set("/a", br#"{"n":7}"#);
     fixture.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(

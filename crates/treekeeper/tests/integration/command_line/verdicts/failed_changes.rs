@@ -180,6 +180,7 @@ fn automatic_rollback_reports_overwritten_drift() {
     fixture.configure(&format!(
         "[health]\nrun = ['sh', '-c', {once:?}]\nevery = '200ms'\nfailures = 1\non_failure = 'rollback'"
     ));
+    fixture.overwrite_drift();
     fixture.push_files(&[BAD, OTHER]);
 
     let said = fixture.run("sync --wait").expect(9).stderr;

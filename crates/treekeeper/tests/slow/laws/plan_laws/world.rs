@@ -470,7 +470,7 @@ fn options(case: &Case, mode: Mode) -> SyncOptions {
             lock: LockStyle::Zktools,
         },
         wanted: CommitChoice::Named,
-        on_drift: case.on_drift,
+        on_drift: Some(case.on_drift),
         rules: Rules {
             overlay: case.overlay,
             ownership: case.ownership.clone(),

@@ -8,6 +8,7 @@ mod blocker;
 mod branch;
 mod conflicts;
 mod convergence;
+mod edits;
 mod host_failure;
 mod hosts;
 mod pauses;
@@ -39,7 +40,7 @@ pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
 pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
-pub use undone::{ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
+pub use undone::{ADDITION_NEEDS_RETRY, ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
 pub use withheld::Withheld;
 
 /// How the commit to deploy relates to the deployed one.

@@ -189,9 +189,8 @@ impl FailedChange {
             is_partial: change.count > change.znodes.len(),
         };
         UndoneChange {
-            since: since.clone(),
-            failed: self.failed.clone(),
             origins: self.changes.iter().flatten().map(origin).collect(),
+            ..UndoneChange::between(since, &self.failed)
         }
     }
 

@@ -102,10 +102,7 @@ impl Ledger {
             Some(change) => &change.since,
             None => target,
         };
-        Some(match &verdict.change {
-            Some(change) => change.undone(since),
-            None => UndoneChange::between(since, &verdict.commit),
-        })
+        Some(verdict.change_since(since))
     }
 
     /// Returns the commits that were retried or promoted, which the failed change of another commit does not hold.
@@ -135,5 +132,19 @@ impl Ledger {
                     .any(|failed| failed.watch.tree == verdict.watch.tree)
             })
             .map(|verdict| &verdict.commit)
+    }
+}
+
+impl Verdict {
+    /// Returns the failed change as the gate compares it, beginning after `since`.
+    pub fn change_since(&self, since: &Revision) -> UndoneChange {
+        let change = match &self.change {
+            Some(change) => change.undone(since),
+            None => UndoneChange::between(since, &self.commit),
+        };
+        UndoneChange {
+            refused_configsets: self.watch.refused_configsets.clone(),
+            ..change
+        }
     }
 }

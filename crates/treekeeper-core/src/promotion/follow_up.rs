@@ -1,7 +1,7 @@
 //! The effect of reloads and required commands on a deployment's verdict and on the target of a rollback.
 
-use treekeeper_model::Revision;
 use treekeeper_model::follow_up::FollowUps;
+use treekeeper_model::{Revision, ZnodePath};
 
 use super::ledger::{Ledger, RefusalResponse, Verdict, VerdictState};
 use super::watch::{OnFailure, shortened};
@@ -40,8 +40,14 @@ impl Ledger {
 
     /// Marks a commit as failed because an application refused it, if it is the current commit and still on trial.
     ///
-    /// `on_failure` is the configured response, if there is one.
-    pub fn refuse(&mut self, commit: &Revision, reason: &str, on_failure: Option<OnFailure>) {
+    /// `on_failure` is the configured response, if there is one. `configsets` are those that Solr has refused.
+    pub fn refuse(
+        &mut self,
+        commit: &Revision,
+        reason: &str,
+        configsets: &[ZnodePath],
+        on_failure: Option<OnFailure>,
+    ) {
         let is_on_trial = self.is_on_trial() && self.current.as_ref() == Some(commit);
         if is_on_trial && let Some(verdict) = self.watched() {
             let on_failure = if verdict.watch.only_reports {
@@ -53,6 +59,7 @@ impl Ledger {
             verdict.reason = Some(shortened(reason));
             verdict.owed = None;
             verdict.watch.responses = (on_failure != Some(OnFailure::Report)).then_some(0);
+            verdict.watch.refused_configsets = configsets.to_vec();
             verdict.watch.refusal =
                 Some(on_failure.map_or(RefusalResponse::Default, |_| RefusalResponse::Configured));
         }

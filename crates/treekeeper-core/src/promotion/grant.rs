@@ -116,6 +116,7 @@ impl Ledger {
                     cause: cause.clone(),
                     tree: None,
                     since: None,
+                    refused_configsets: Vec::new(),
                 });
             }
             // A retry lifts the rejections and drops any promotion, so the commits must pass the gates again.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, HostsWrite};
-use treekeeper_model::{Revision, printable};
+use treekeeper_model::{Revision, ZnodePath, printable};
 
 use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
@@ -163,6 +163,9 @@ pub(super) struct Progress {
     /// Set if a reload or a required command refused the commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refusal: Option<RefusalResponse>,
+    /// The configsets whose reload Solr refused, here or in the cluster whose failure this one has followed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub refused_configsets: Vec<ZnodePath>,
     /// The total number of failed checks, consecutive or not.
     #[serde(skip_serializing_if = "is_zero")]
     pub failed_checks: u32,
@@ -288,6 +291,7 @@ impl Verdict {
         self.watch = Progress {
             has_failed_on_hosts: self.has_failed_on_hosts(),
             tree: self.watch.tree.take(),
+            refused_configsets: std::mem::take(&mut self.watch.refused_configsets),
             ..Progress::default()
         };
     }

@@ -4,7 +4,8 @@ use std::fmt;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{Fragment, Phrase, Revision, phrase};
+use treekeeper_model::{Fragment, Phrase, Revision, ZnodePath, phrase};
+use treekeeper_sync::gate::ADDITION_NEEDS_RETRY;
 
 /// The number of digits of a tree's digest that are compared and stored.
 const DIGEST_DIGITS: usize = 32;
@@ -21,6 +22,9 @@ pub struct Rejection {
     /// The start of the commit's failed change, while that change must stay out of the stage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Revision>,
+    /// The configsets of the commit whose reload Solr has refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused_configsets: Vec<ZnodePath>,
 }
 
 /// The cause of a rejection.
@@ -37,7 +41,7 @@ pub enum Cause {
     SameTree {
         failed: Revision,
     },
-    /// The commit has the whole of a failed change that was rolled back, and changes nothing near it.
+    /// The commit has every edit of a failed change that was rolled back.
     SameChange {
         description: String,
     },
@@ -77,7 +81,12 @@ impl Fragment for Rejection {
                 phrase!("has the same tree as {}, which failed in {}", failed, cluster)
             }
             Cause::SameChange { description } => {
-                phrase!("still contains {}, which failed in {}", description, cluster)
+                phrase!(
+                    "still contains {}, which failed in {}; {}",
+                    description,
+                    cluster,
+                    ADDITION_NEEDS_RETRY
+                )
             }
             Cause::Withdrawn { by, reason: None } => phrase!("was rejected by {}", by),
             Cause::Withdrawn {

@@ -20,6 +20,7 @@ impl Rejection {
         };
         Some(Rejection {
             tree: verdict.watch.tree.clone(),
+            refused_configsets: verdict.watch.refused_configsets.clone(),
             since: member
                 .health
                 .ledger
@@ -36,6 +37,7 @@ impl Rejection {
             cause,
             tree: None,
             since: None,
+            refused_configsets: Vec::new(),
         }
     }
 
@@ -277,6 +279,10 @@ impl Ledger {
             verdict.state = VerdictState::Failed;
             verdict.reason = Some(format!("it {failure}"));
             verdict.failed_in = Some(failure.cluster.clone());
+            verdict
+                .watch
+                .refused_configsets
+                .clone_from(&failure.refused_configsets);
             verdict.owed = None;
             verdict.overdue = false;
             verdict.watch.responses = Some(0);
@@ -321,6 +327,7 @@ impl Ledger {
                 },
                 tree: None,
                 since: None,
+                refused_configsets: Vec::new(),
             }),
         }
     }

@@ -190,7 +190,10 @@ impl Facts {
             if let Some(since) = copy.since.clone()
                 && changes.iter().all(|change| change.failed != copy.commit)
             {
-                changes.push(UndoneChange::between(&since, &copy.commit));
+                changes.push(UndoneChange {
+                    refused_configsets: copy.refused_configsets.clone(),
+                    ..UndoneChange::between(&since, &copy.commit)
+                });
             }
         }
         changes

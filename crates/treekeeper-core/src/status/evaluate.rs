@@ -376,7 +376,7 @@ pub(super) fn relapse_comparison(known: &StatusInputs, reading: &ReadingWithDrif
     let current = reading.cluster().current()?;
     let failed = reading.ledger().and_then(|ledger| ledger.failed_range());
     let change = match failed {
-        Some((since, verdict)) if verdict.commit != current => UndoneChange::between(since, &verdict.commit),
+        Some((since, verdict)) if verdict.commit != current => verdict.change_since(since),
         _ => UndoneChange::of_last_rollback(reading.cluster())?,
     };
 

@@ -9,7 +9,7 @@ use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Revision, Zxid, history, phrase};
 
-use super::undone::{Recurrence, UndoneChange};
+use super::undone::{ADDITION_NEEDS_RETRY, Recurrence, UndoneChange};
 use super::withheld::Withheld;
 use super::{Relation, Target};
 
@@ -35,7 +35,7 @@ pub struct Admission {
     pub failed_trees: Vec<(Revision, String)>,
     /// The failed changes that were rolled back. A sync warns of the znodes that it brings back.
     pub undone: Vec<UndoneChange>,
-    /// Whether a commit that has a whole one untouched is refused.
+    /// Whether a commit that has every edit of one is refused.
     pub holds_undone: bool,
     /// The commits that an operator has admitted despite the failures of other commits.
     pub retried: Vec<Revision>,
@@ -188,8 +188,9 @@ impl Admission {
             && let Some(whole) = whole
         {
             return Some(phrase!(
-                "the commit still contains {}, which failed here",
-                whole.description()
+                "the commit still contains {}, which failed here; {}",
+                whole.description(),
+                ADDITION_NEEDS_RETRY
             ));
         }
 

@@ -2,7 +2,7 @@
 
 use treekeeper_model::cluster::HostsNode;
 use treekeeper_model::pauses::{Hold, Pause, Pauses};
-use treekeeper_model::{DesiredTree, Overlay};
+use treekeeper_model::{DesiredTree, Overlay, ZnodePath};
 
 use super::*;
 use crate::plan::tests::desired;
@@ -112,15 +112,19 @@ fn a_pause_of_automatic_syncs_does_not_stop_a_heal() {
 }
 
 #[test]
-fn changing_an_unrelated_configset_does_not_count_as_a_fix() {
-    let change = UndoneChange::between(&commit('1'), &commit('2'));
-    let since = configsets("good", "old");
-    let failed = configsets("bad", "old");
+fn only_a_configset_that_solr_refused_is_fixed_by_any_edit() {
+    let is_held = |refused: &[&'static str], next: DesiredTree| {
+        let change = UndoneChange {
+            refused_configsets: refused.iter().copied().map(ZnodePath::fixed).collect(),
+            ..UndoneChange::between(&commit('1'), &commit('2'))
+        };
+        let since = configsets("good", "old");
+        let failed = configsets("bad", "new");
+        change.recurrence(&since, &failed, &next).unwrap().is_whole
+    };
 
-    let unrelated = change.recurrence(&since, &failed, &configsets("bad", "new"));
-    assert!(unrelated.unwrap().is_whole);
-    assert_eq!(
-        change.recurrence(&since, &failed, &configsets("fixed", "old")),
-        Some(Recurrence::default())
-    );
+    assert!(is_held(&[], configsets("bad\nmore", "new")));
+    assert!(!is_held(&[], configsets("fixed", "new")));
+    assert!(!is_held(&["/configs/shop"], configsets("bad\nmore", "new")));
+    assert!(is_held(&["/configs/shop"], configsets("bad", "new\nmore")));
 }

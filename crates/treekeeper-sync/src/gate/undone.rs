@@ -1,16 +1,21 @@
 //! A failed change that was rolled back, and how much of it a later commit would bring back.
 //!
-//! A fix often lies beside the fault, so a change is compared in parts: Solr configsets, and otherwise managed roots.
+//! A commit repeats the change if it has every edit of it, whatever else it changes. Only in a configset that Solr has
+//! refused does any edit count as a fix, because Solr judges that one too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::protect::Glob;
 use treekeeper_model::{
-    DesiredTree, NAMED_BRIEF_MAX, NAMED_MAX, Revision, Share, Text, Value, ZnodePath, decode, listed,
-    printable, write_json,
+    DesiredTree, JsonRule, NAMED_BRIEF_MAX, NAMED_MAX, OwnershipRule, Revision, RootScope, Share, Text,
+    Value, ZnodePath, decode, listed, printable, write_json,
 };
 
-use crate::solr::layout::{CONFIG_FILE, configset_of};
+use super::edits::{Versions, has_edits};
+
+/// The end of the refusal of a commit that has a whole failed change.
+pub const ADDITION_NEEDS_RETRY: &str = "a fix that only adds something needs `retry`";
 
 /// The difference between two commits, which has failed and is no longer live.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +24,8 @@ pub struct UndoneChange {
     pub failed: Revision,
     /// The commits that made the change, as far as they are known.
     pub origins: Vec<ChangeOrigin>,
+    /// The configsets whose reload Solr has refused.
+    pub refused_configsets: Vec<ZnodePath>,
 }
 
 /// A commit of a failed change, with its znodes.
@@ -34,10 +41,20 @@ pub struct ChangeOrigin {
 /// The znodes of a failed change that a commit would bring back unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recurrence {
-    /// Whether the commit has left every part of the change untouched.
+    /// Whether the commit has every edit of the change, and leaves the refused configsets as they failed.
     pub is_whole: bool,
     /// A noun phrase for each commit whose znodes return; safe to print.
     pub changes: Vec<String>,
+}
+
+/// One rule by which a commit's znodes are synced.
+#[derive(PartialEq)]
+enum Rule<'a> {
+    Root(&'a str, RootScope),
+    Mount { at: &'a ZnodePath, trims: bool },
+    Ownership(&'a OwnershipRule),
+    Json(&'a JsonRule),
+    Acl(&'a Glob, &'a BTreeMap<String, i32>),
 }
 
 impl UndoneChange {
@@ -47,6 +64,7 @@ impl UndoneChange {
             since: since.clone(),
             failed: failed.clone(),
             origins: Vec::new(),
+            refused_configsets: Vec::new(),
         }
     }
 
@@ -57,41 +75,58 @@ impl UndoneChange {
     }
 
     /// Returns the znodes that `next` would bring back, given the trees of `since` and `failed`; `None` if the change
-    /// is one of ACL rules alone.
+    /// only reorders ACL rules.
     pub fn recurrence(
         &self,
         since: &DesiredTree,
         failed: &DesiredTree,
         next: &DesiredTree,
     ) -> Option<Recurrence> {
+        let commits = Versions { since, failed, next };
+        let rules = commits.map(|commit| rules_of(commit, &ZnodePath::root()));
         let changed = changed_znodes(since, failed);
-        if changed.is_empty() {
+        let edited_rules = edited_rules(&rules.since, &rules.failed);
+        if changed.is_empty() && edited_rules.is_empty() {
             return (since.acl_rules == failed.acl_rules).then(Recurrence::default);
         }
 
-        let parts: BTreeSet<ZnodePath> = changed
-            .iter()
-            .filter_map(|path| part_of(path, definer(path, since, failed)))
-            .collect();
-        let is_whole = parts
-            .iter()
-            .all(|part| differing(failed, next, part).is_empty() && has_same_rules(failed, next, part));
+        // A znode that the next commit leaves to an application does not return.
+        let written = changed_znodes(since, next);
+        let returns = |path: &&ZnodePath| written.contains(*path) && has_edits(path, commits);
+        let returning = Vec::from_iter(changed.iter().filter(returns));
+        let has_rules = rules.next == rules.failed
+            || edited_rules
+                .iter()
+                .all(|rule| rules.next.contains(rule) == rules.failed.contains(rule));
+        let has_edited_configset = self.refused_configsets.iter().any(|configset| {
+            !differing(failed, next, configset).is_empty()
+                || rules_of(failed, configset) != rules_of(next, configset)
+        });
 
-        let touched = differing(failed, next, &ZnodePath::root());
         let mut by_origin: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        let returns = |path: &&ZnodePath| !touched.contains(*path) || keeps_edit(path, [since, failed, next]);
-        for path in changed.iter().filter(returns) {
+        for path in &returning {
             let paths = by_origin.entry(self.origin_of(path)).or_default();
             paths.push(printable(path.as_str()));
+        }
+        if changed.is_empty() && has_rules {
+            by_origin.insert(self.origin_of_rules(), vec!["the rules".into()]);
         }
 
         let changes = by_origin
             .iter()
             .map(|(origin, paths)| format!("the change to {} from {origin}", listed(paths, NAMED_MAX)));
         Some(Recurrence {
-            is_whole,
+            is_whole: returning.len() == changed.len() && has_rules && !has_edited_configset,
             changes: changes.collect(),
         })
+    }
+
+    /// Names the commit of a change of rules alone if there is only one, or else the whole range.
+    fn origin_of_rules(&self) -> String {
+        match &self.origins[..] {
+            [only] => only.name.clone(),
+            _ => self.range(),
+        }
     }
 
     /// Names the commits that are known to have changed a znode, or else the whole range.
@@ -108,8 +143,12 @@ impl UndoneChange {
         // Every znode has an origin, so an unlisted one belongs to the only origin that has any.
         match names(&|origin| origin.is_partial)[..] {
             [only] => only.to_owned(),
-            _ => format!("{:.12}..{:.12}", self.since, self.failed),
+            _ => self.range(),
         }
+    }
+
+    fn range(&self) -> String {
+        format!("{:.12}..{:.12}", self.since, self.failed)
     }
 }
 
@@ -127,17 +166,6 @@ pub fn changed_znodes(before: &DesiredTree, after: &DesiredTree) -> BTreeSet<Zno
         is_written(path, before, after) && definer(path, before, after).root_of(path).is_some()
     });
     paths
-}
-
-/// Returns whether the last of three commits changes a znode, but none of the lines or properties that the second has.
-fn keeps_edit(path: &ZnodePath, commits: [&DesiredTree; 3]) -> bool {
-    let [Some(since), Some(failed), Some(next)] =
-        commits.map(|commit| entries_of(path, commit).map(BTreeSet::from_iter))
-    else {
-        return false;
-    };
-    let mut edited = since.symmetric_difference(&failed).peekable();
-    edited.peek().is_some() && edited.all(|entry| next.contains(entry) == failed.contains(entry))
 }
 
 /// Returns the lines of a mounted znode, or else its properties.
@@ -198,39 +226,45 @@ fn is_written(path: &ZnodePath, since: &DesiredTree, failed: &DesiredTree) -> bo
     }
 }
 
-/// Returns the configset of a znode, or else its managed root.
-fn part_of(path: &ZnodePath, commit: &DesiredTree) -> Option<ZnodePath> {
-    let root = ZnodePath::root().join(commit.root_of(path)?);
-    let is_configset =
-        |top: &ZnodePath| commit.tree.find(&top.join(CONFIG_FILE)).is_some() || root.is_within(top);
-    Some(configset_of(path).filter(is_configset).unwrap_or(root))
+/// Returns the rules by which a commit syncs a subtree.
+fn rules_of<'a>(commit: &'a DesiredTree, top: &ZnodePath) -> Vec<Rule<'a>> {
+    let overlaps = |path: &ZnodePath| path.is_within(top) || top.is_within(path);
+    let mut rules = Vec::new();
+    for (root, scope) in commit.roots.iter() {
+        if overlaps(&ZnodePath::root().join(root)) {
+            rules.push(Rule::Root(root, *scope));
+        }
+    }
+    for mount in commit.mounted.iter().filter(|mount| overlaps(&mount.at)) {
+        rules.push(Rule::Mount {
+            at: &mount.at,
+            trims: mount.trims,
+        });
+    }
+
+    let owned = commit.ownership.rules().iter();
+    rules.extend(owned.filter(|rule| rule.overlaps(top)).map(Rule::Ownership));
+    let shared = commit.ownership.json().iter();
+    rules.extend(shared.filter(|rule| rule.glob.overlaps(top)).map(Rule::Json));
+    for rule in commit.acl_rules.iter() {
+        let globs = rule.paths.iter().filter(|glob| glob.overlaps(top));
+        rules.extend(globs.map(|glob| Rule::Acl(glob, &rule.grant)));
+    }
+    rules
 }
 
-/// Returns whether two commits sync the znodes of a part by the same rules.
-fn has_same_rules<'a>(one: &'a DesiredTree, other: &'a DesiredTree, part: &ZnodePath) -> bool {
-    let rules = |commit: &'a DesiredTree| {
-        let mounts = commit
-            .mounted
-            .iter()
-            .filter(|mount| mount.at.is_within(part) || part.is_within(&mount.at));
-        let acls = commit
-            .acl_rules
-            .iter()
-            .flat_map(|rule| rule.paths.iter().map(|glob| (glob, &rule.grant)));
-        (
-            commit.on_drift,
-            commit.root_of(part).and_then(|root| commit.roots.get(root)),
-            Vec::from_iter(mounts.map(|mount| (&mount.at, mount.trims))),
-            Vec::from_iter(commit.ownership.rules().iter().filter(|rule| rule.overlaps(part))),
-            Vec::from_iter(
-                commit
-                    .ownership
-                    .json()
-                    .iter()
-                    .filter(|rule| rule.glob.overlaps(part)),
-            ),
-            Vec::from_iter(acls.filter(|(glob, _)| glob.overlaps(part))),
-        )
-    };
-    rules(one) == rules(other)
+/// Returns the rules that only one of two commits has.
+fn edited_rules<'a, 'b>(since: &'b [Rule<'a>], failed: &'b [Rule<'a>]) -> Vec<&'b Rule<'a>> {
+    // There can be thousands, so leave out the common beginning and end before searching.
+    let is_same = |(one, other): &(&Rule, &Rule)| one == other;
+    let start = since.iter().zip(failed).take_while(is_same).count();
+    let backwards = since[start..].iter().rev().zip(failed[start..].iter().rev());
+    let end = backwards.take_while(is_same).count();
+
+    let removed = since[start..since.len() - end].iter();
+    let added = failed[start..failed.len() - end].iter();
+    let removed = removed.filter(|rule| !failed.contains(rule));
+    removed
+        .chain(added.filter(|rule| !since.contains(rule)))
+        .collect()
 }

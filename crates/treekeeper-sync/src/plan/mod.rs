@@ -45,6 +45,7 @@ use treekeeper_model::{
 };
 
 pub use added::added;
+pub(crate) use alignment::align;
 pub use alignment::similarity;
 pub use batch::{Batch, BatchLimits, JUTE_MAXBUFFER, TooLarge, WireSizes, batches, independent};
 pub use between::between;

@@ -77,7 +77,9 @@ pub(super) async fn record(
         None
     };
     let failed = match (judged, &worst) {
-        (Some(commit), Some(StepResult::Refused(reason))) => refuse(steps, owed, commit, reason).await?,
+        (Some(commit), Some(StepResult::Refused(reason))) => {
+            refuse(steps, owed, &results, commit, reason).await?
+        }
         (Some(commit), _) if is_fix => {
             ledger::update(session, |ledger, _| ledger.note_fix(commit)).await?;
             None
@@ -163,6 +165,7 @@ pub(super) async fn record(
 async fn refuse(
     steps: &Steps<'_, impl Service>,
     owed: &Owed,
+    results: &[(FollowUpStep, StepResult)],
     commit: &Revision,
     reason: &str,
 ) -> Result<Option<String>, Problem> {
@@ -170,7 +173,11 @@ async fn refuse(
         Kind::Sync | Kind::Forced => steps.service.rules().on_refusal,
         _ => Some(OnFailure::Report),
     };
-    let refuse = |ledger: &mut Ledger, _: &_| ledger.refuse(commit, reason, on_failure);
+    let configsets = Vec::from_iter(results.iter().filter_map(|result| match result {
+        (FollowUpStep::Reload(reload), StepResult::Refused(_)) => Some(reload.configset.clone()),
+        _ => None,
+    }));
+    let refuse = |ledger: &mut Ledger, _: &_| ledger.refuse(commit, reason, &configsets, on_failure);
     let (ledger, _) = ledger::update(steps.session, refuse).await?;
     // A commit that has replaced this one at the last moment may have the same files.
     let is_to_blame = |state| matches!(state, VerdictState::Failed | VerdictState::Superseded);

@@ -217,7 +217,7 @@ fn claimed_turn_holds_a_newer_commit_unless_its_tree_is_known_to_differ() {
 #[test]
 fn refusal_fails_an_unproven_rollback_target_without_another_rollback() {
     let mut unproven = ledger("1+ 2 3! 2<");
-    unproven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
+    unproven.refuse(&commit('2'), "it is refused", &[], Some(OnFailure::Rollback));
     let verdict = unproven.current_verdict().unwrap();
     assert_eq!(
         (verdict.state, verdict.is_responding()),
@@ -225,7 +225,7 @@ fn refusal_fails_an_unproven_rollback_target_without_another_rollback() {
     );
 
     let mut proven = ledger("1+ 2+ 3! 2<");
-    proven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
+    proven.refuse(&commit('2'), "it is refused", &[], Some(OnFailure::Rollback));
     assert_eq!(proven.current_verdict().unwrap().state, VerdictState::Passed);
 }
 

@@ -1,4 +1,4 @@
-//! A failure names the commits of its change, which stays out after a rollback until a commit touches it.
+//! A failure names the commits of its change, which stays out after a rollback while a commit has all of it.
 
 use serde_json::{Value, json};
 use treekeeper_testkit::repository::text_of;
@@ -57,6 +57,100 @@ fn unrelated_commit_is_held_until_the_failed_change_is_reverted() {
 }
 
 #[test]
+fn edits_beside_the_failed_change_are_held_and_told_to_retry() {
+    for stages in STAGES {
+        let (fixture, _) = failed(stages, "rollback", &[BAD]);
+        for beside in ["  /pool\n", "  region = 'us'\n"] {
+            fixture.push_files(&[("app.zk", &format!("{}{beside}", BAD.1))]);
+            let said = fixture.run("sync --cluster dev-1").expect(3).stderr;
+            assert!(
+                said.contains("a fix that only adds something needs `retry`"),
+                "{said}"
+            );
+        }
+
+        fixture.push_files(&[("app.zk", "/app\n  workers = 2\n  region = 'us'\n")]);
+        fixture.run("sync --wait --cluster dev-1").expect(0);
+    }
+}
+
+/// Returns a cluster that was rolled back from the `bad` files of a mount, because a command refused them.
+fn refused_by_command(good: &[(&str, &str)], bad: &[(&str, &str)]) -> Fixture {
+    let mount = "[[mount]]\nat = '/configs/shop'\nfrom = 'conf'\nlayout = 'files'\n";
+    let fixture = Fixture::new();
+    let marker = fixture.treekeeper.file("refuse-once", "");
+    let command = format!(
+        "[[after_sync]]\npaths = ['/**']\nrequired = true\nrun = ['sh', '-c', '! grep -q . {0} || ! : > {0}']\n",
+        marker.display()
+    );
+    fixture.configure(&format!("{mount}{command}"));
+    fixture.commit("good", good);
+    fixture.run("sync").expect(0);
+
+    std::fs::write(&marker, "yes").unwrap();
+    fixture.commit("bad", bad);
+    fixture.run("sync").expect(9);
+    fixture
+}
+
+#[test]
+fn other_lines_and_keys_of_a_failed_file_are_no_fix() {
+    for (name, [good, bad, beside, fixed]) in [
+        (
+            "conf/solrconfig.xml",
+            [
+                "<a>1</a>\n<b/>\n",
+                "<a>0</a>\n<b/>\n",
+                "<a>0</a>\n<c/>\n",
+                "<a>2</a>\n<c/>\n",
+            ],
+        ),
+        (
+            "conf/pool.json",
+            [
+                r#"{"a":1,"b":1}"#,
+                r#"{"a":0,"b":1}"#,
+                r#"{"a":0,"b":2}"#,
+                r#"{"a":2,"b":2}"#,
+            ],
+        ),
+    ] {
+        let fixture = refused_by_command(&[(name, good)], &[(name, bad)]);
+        fixture.commit("beside", &[(name, beside)]);
+        assert!(fixture.refusal(&["sync"], 3).contains("still contains"));
+
+        fixture.commit("fixed", &[(name, fixed)]);
+        fixture.run("sync").expect(0);
+    }
+}
+
+#[test]
+fn ignoring_a_failed_znode_is_a_fix_and_other_settings_are_not() {
+    let (fixture, _) = failed("", "rollback", &[BAD]);
+    for settings in ["on_drift = 'refuse'\n", "ownership.ignore = ['/app/sessions']\n"] {
+        fixture.push_files(&[BAD, ("treekeeper.toml", settings)]);
+        fixture.run("sync --cluster dev-1").expect(3);
+    }
+    fixture.push_files(&[BAD, ("treekeeper.toml", "ownership.create_only = ['/app']\n")]);
+    fixture.run("plan --check --cluster dev-1").expect(0);
+}
+
+#[test]
+fn failed_change_of_rules_alone_is_held() {
+    let rule = ("treekeeper.toml", "ownership.ignore = ['/app/sessions']\n");
+    let fixture = Fixture::synced(&[GOOD]);
+    fixture.configure("[health]\nrun = ['true']\nperiod = '0s'\n");
+    fixture.run("sync --wait").expect(0);
+    fixture.configure("[health]\nrun = ['false']\nfailures = 1\non_failure = 'rollback'\n");
+    fixture.commit("rule", &[GOOD, rule]);
+    fixture.run("sync --wait").expect(9);
+
+    fixture.commit("unrelated", &[GOOD, rule, OTHER]);
+    let said = fixture.run("sync").expect(3).stderr;
+    assert!(said.contains("still contains the change to the rules"), "{said}");
+}
+
+#[test]
 fn retry_admits_the_held_commit_and_keeps_the_failed_verdict() {
     for stages in STAGES {
         let (fixture, [_, readme]) = failed(stages, "rollback", &[BAD]);
@@ -64,26 +158,23 @@ fn retry_admits_the_held_commit_and_keeps_the_failed_verdict() {
         fixture
             .run(&format!("retry {held:.12} --cluster dev-1"))
             .expect(0);
-        fixture.run("sync --cluster dev-1").expect(0);
+        fixture.run("sync --no-wait --cluster dev-1").expect(0);
         assert_eq!(fixture.version_of("dev-1"), held);
         assert_eq!(fixture.verdict("dev-1", &readme)["state"], "failed");
     }
 }
 
 #[test]
-fn modified_failed_change_deploys_with_a_warning_for_each_znode() {
+fn part_of_a_failed_change_deploys_with_a_warning() {
     for stages in STAGES {
         let (fixture, _) = failed(stages, "rollback", &[BAD, OTHER]);
-        fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n"), OTHER]);
-        for command in ["plan", "sync"] {
+        fixture.push_files(&[BAD]);
+        for command in ["plan", "sync --no-wait"] {
             let said = fixture
                 .run(&format!("{command} --cluster dev-1"))
                 .expect(0)
                 .stderr;
-            assert!(
-                said.contains("reintroduces the change to /app, /crm from"),
-                "{said}"
-            );
+            assert!(said.contains("reintroduces the change to /app from"), "{said}");
         }
     }
 }
@@ -98,7 +189,10 @@ fn a_forced_or_retried_commit_warns_of_the_failed_change() {
             fixture.run(&format!("retry {held} --cluster dev-1")).expect(0);
             sync = "sync";
         }
-        let said = fixture.run(&format!("{sync} --cluster dev-1")).expect(0).stderr;
+        let said = fixture
+            .run(&format!("{sync} --no-wait --cluster dev-1"))
+            .expect(0)
+            .stderr;
         assert!(
             said.contains(&format!("reintroduces the change to /app from {culprit:.12}")),
             "{said}"
@@ -108,7 +202,7 @@ fn a_forced_or_retried_commit_warns_of_the_failed_change() {
 
 #[test]
 fn daemon_notifies_when_a_failed_change_is_redeployed() {
-    let (fixture, [culprit, _]) = failed("", "rollback", &[BAD]);
+    let (fixture, [culprit, _]) = failed("", "rollback", &[BAD, OTHER]);
     let events = fixture.treekeeper.file("events", "");
     let notify = format!(
         "[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n",
@@ -197,9 +291,9 @@ fn automatic_rollback_reports_overwritten_drift() {
 
 #[test]
 fn suggested_revert_omits_commits_without_znode_changes() {
-    let (fixture, [_, readme]) = failed("", "report", &[BAD]);
+    let (fixture, [_, readme]) = failed("", "report", &[BAD, OTHER]);
     fixture.run("rollback 1 --cluster dev-1").expect(0);
-    fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n")]);
+    fixture.push_files(&[BAD]);
 
     let status = fixture.run("status --fetch --cluster dev-1").stdout;
     let step = status.lines().find(|line| line.starts_with("next")).unwrap();

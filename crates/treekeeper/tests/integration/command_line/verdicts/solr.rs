@@ -206,3 +206,16 @@ fn commit_affecting_only_a_broken_collection_does_not_pass_its_stage() {
     assert!(shop.said("sync --cluster dev", 8).contains("was broken before"));
     assert_eq!(shop.verdict(&bad), "watching");
 }
+
+#[test]
+fn any_edit_of_a_refused_configset_is_judged_by_solr_again() {
+    for stage in ["", "stage = 'dev'\n[[stage]]\nname = 'dev'\n"] {
+        let shop = Shop::new(&format!("[clusters.dev]\n{stage}"));
+        shop.commit("bad", BAD);
+        shop.run("sync --cluster dev").expect(9);
+
+        let beside = shop.commit("beside", &format!("{BAD}\n<more/>"));
+        shop.run("sync --cluster dev").expect(9);
+        assert_eq!(shop.verdict(&beside), "failed");
+    }
+}

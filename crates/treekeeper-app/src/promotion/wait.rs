@@ -238,8 +238,8 @@ impl Wait {
                 Exit::Unknown,
                 Code::OUTCOME_UNKNOWN,
                 format!(
-                    "{commit:.12} has no verdict yet, and this configuration cannot give one; run \
-                     `treekeeper sync` on a configured machine"
+                    "{commit:.12} has no verdict yet, and this configuration cannot give one; sync on a \
+                     configured machine"
                 ),
             ),
             (_, Some(HostsState::Broken(why))) => {

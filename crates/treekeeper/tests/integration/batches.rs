@@ -241,7 +241,8 @@ fn operator_pause_before_the_marker_triggers_a_new_plan() {
         fixture.direct().run(&["pause"]).expect(0);
         fixture.write("/big/g000/n000", "{\"v\":9}");
     };
-    fixture.sync_with(&GRANT, 0, pause).expect(0);
+    let named = [&GRANT[..], &["--revision", &new]].concat();
+    fixture.sync_with(&named, 0, pause).expect(0);
     expect_whole(&fixture, &after(), &new);
 }
 

@@ -39,7 +39,6 @@ impl Story {
         let connect = Server::shared().chroot();
         let repository = Repository::new();
         let treekeeper = Treekeeper::new(&connect, repository.path()).with(&["--overlay", overlay]);
-        treekeeper.configure("on_drift = \"overwrite\"\n");
         Story {
             session: OtherClient::connect(&connect),
             connect,

@@ -195,10 +195,15 @@ fn stored_pin_blocks_syncs_until_unpinned() {
 }
 
 #[test]
-fn stored_pause_is_reported_and_ends_with_the_next_sync() {
+fn stored_pause_is_reported_and_holds_a_sync_if_it_has_a_note() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "paused.json");
         assert_eq!(cluster.json(0, &["status"])["paused"], true);
+        // Before 0.7.0, a pause was only a version of False.
+        if Release::with_holding_agents().any(|later| later.version == release.version) {
+            cluster.json(10, &["sync"]);
+            cluster.json(0, &["resume"]);
+        }
         cluster.json(0, &["sync"]);
         cluster.expect_second_commit();
     }

@@ -36,6 +36,7 @@ fn new_znodes_get_the_last_matching_rule_and_children_inherit_it() {
     + /configs
     + /configs/a
     + /configs/b
+    note: every sync of this cluster now needs these safeguards: [acl]
     note: /configs and another new znode get the ACL digest:keeper:cdrwa, digest:solr:r; only digest:keeper, digest:solr can read them
     note: /configs/a gets the ACL digest:keeper:rwa, world:anyone:r; anyone can read it
     Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").

@@ -257,6 +257,7 @@ fn hardening_denies_anonymous_clients_access_to_every_internal_znode() {
     /treekeeper/roots
     /treekeeper/roster
     /treekeeper/roster/*
+    /treekeeper/safeguards
     /treekeeper/slots
     /treekeeper/slots/*
     /treekeeper/state
@@ -287,18 +288,18 @@ fn acl_harden_previews_applies_and_admits_a_new_host() {
     /hosts                            cdrwa    cdrw    r        2 of 2
     /agent-locks, /role-locks         cdrwa    cdrw    r        5 of 5
     the cluster lock                  cdrwa    r       r        2 of 2
-    /treekeeper                       cdrwa    r       r        4 of 4
+    /treekeeper                       cdrwa    r       r        5 of 5
     /treekeeper/{state,roster,slots}  cdrwa    cdrw    r        4 of 4
     /treekeeper/audit                 cdrwa    cr      r        1 of 1
     /treekeeper/backups               cdrwa    -       r        0 of 0
     the copies in backups             cdrwa    -       -        0 of 0
     /treekeeper/principals            cdrwa    ra      r        0 of 0
 
-    - world:anyone:cdrwa on /treekeeper and 17 more
+    - world:anyone:cdrwa on /treekeeper and 18 more
     + /treekeeper/principals
     + /treekeeper/backups
 
-    Not hardened: 2 znodes to create, 18 ACLs to change.
+    Not hardened: 2 znodes to create, 19 ACLs to change.
     warning: each host that is online (web-1) loses access unless its identity is among the agents; a host without access counts as missing and cannot report a failed deploy
     warning: the ACL of / lets anyone delete a childless top-level znode, such as a lock or /hosts, and recreate it with another ACL; grant `d` and `a` on / only to the syncers and to applications that need these permissions
     hint: `treekeeper acl harden --apply` sets these ACLs

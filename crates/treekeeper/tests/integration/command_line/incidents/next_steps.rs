@@ -164,17 +164,15 @@ fn status_reports_no_fetch_and_suggests_a_revert_after_fetching() {
 #[test]
 fn status_suggests_a_plan_before_unpinning_when_the_failed_change_remains() {
     let fixture = Fixture::synced(APP_FILES);
-    fixture.configure("[health]\nrun = ['false']\nevery = '1s'\nfailures = 1");
     fixture.commit_value("bad");
-    fixture.run("sync --wait").expect(9);
-    fixture.configure("");
+    fixture.run("sync").expect(0);
     fixture.run("rollback 1").expect(0);
     fixture.commit_tree("/app\n  v = 'bad'\n  other = 1\n");
     let status = fixture.run("status --fetch").stdout;
     assert!(status.contains("first"), "{status}");
     assert_eq!(offered(&status, ""), ["plan"]);
 
-    fixture.commit_value("fixed");
+    fixture.repository.commit(APP_FILES);
     let status = fixture.run("status --fetch").stdout;
     assert!(!status.contains("first"), "{status}");
 }
@@ -186,11 +184,11 @@ fn plan_and_status_offer_the_same_sync_with_the_same_consequences() {
     fixture.push(2);
     fixture.run("sync --wait").expect(0);
     fixture.run("pause --reason migration").expect(0);
-    fixture.push(0);
+    let next = fixture.push(0);
 
     for command in ["plan", "status --fetch -v"] {
         let screen = fixture.both(&fixture.run(command));
-        assert_eq!(offered(&screen, "sync"), ["sync", "--wait"], "{screen}");
+        assert_eq!(offered(&screen, "sync"), ["sync", "--revision", &next[..12]], "{screen}");
         assert!(
             screen.contains("which ends the pause of host deploys"),
             "{screen}"
@@ -199,7 +197,7 @@ fn plan_and_status_offer_the_same_sync_with_the_same_consequences() {
     let screen = fixture.both(&fixture.run("plan --prune-roots"));
     let sync = offered(&screen, "sync");
     assert!(
-        sync.contains(&"--prune-roots") && sync.contains(&"--wait"),
+        sync.contains(&"--prune-roots") && sync.contains(&"--revision"),
         "{screen}"
     );
 }

@@ -216,13 +216,13 @@ fn stop_blocks_the_first_sync() {
 }
 
 #[test]
-fn a_pause_ends_with_the_next_sync() {
+fn a_pause_ends_with_a_sync_that_names_its_commit() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
-    assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until the next sync or `treekeeper resume`.");
+    assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until `treekeeper resume`, or a sync that names its commit.");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Paused: hosts will not deploy, and the next sync does not wait for them.
+    Paused: hosts will not deploy.
     state     paused
     paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume`
     next      end the pause of host deploys: `treekeeper resume`
@@ -230,12 +230,12 @@ fn a_pause_ends_with_the_next_sync() {
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     fixture.said(&["pause"]);
-    assert_snapshot!(fixture.said(&["sync"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--revision", "main"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction ("Edit").
     "#);
     assert_eq!(version(&fixture), before);
 }

@@ -166,7 +166,7 @@ fn commit_state_is_unknown_in_a_stage_with_an_unreadable_roster() {
     fixture.configure_clusters(&format!("{HEALTH}[[stage]]\nname = 'dev'\n"));
     let commit = fixture.push(1);
     fixture.run("sync --cluster dev-1 --wait").expect(0);
-    fixture.run("sync --cluster dev-2").expect(0);
+    fixture.run("sync --cluster dev-2 --no-wait").expect(0);
     let session = &fixture.clusters["dev-2"].session;
     enroll(session, &[]);
     hide(session, "/treekeeper/roster");

@@ -44,7 +44,7 @@ fn sync_keeps_drift_and_warns_when_pauses_or_heals_are_unreadable() {
     for (why, cause) in faults {
         let fixture = with_hotfix();
         cause(&fixture);
-        for (command, n) in [(&["plan"][..], 1), (&["sync"], 2), (&["rollback", "1"], 1)] {
+        for (command, n) in [(&["plan"][..], 1), (&["sync", "--revision", "main"], 2), (&["rollback", "1"], 1)] {
             let said = fixture.both(&fixture.treekeeper.run(command).expect(0));
             assert!(said.contains(&format!("{KEPT}: {why}")), "{said}");
             assert_eq!(fixture.session().json("/a")["n"], 99, "{said}");
@@ -52,7 +52,7 @@ fn sync_keeps_drift_and_warns_when_pauses_or_heals_are_unreadable() {
         }
         assert!(fixture.both(&fixture.treekeeper.run(&["diff"])).contains("99"));
         fixture.treekeeper.run(&["unpin"]).expect(0);
-        assert!(!fixture.said(&["sync", "--repair"]).contains(KEPT));
+        assert!(!fixture.said(&["sync", "--repair", "--revision", "main"]).contains(KEPT));
         assert_eq!(fixture.session().json("/a")["n"], 1);
     }
 }
@@ -68,7 +68,7 @@ fn an_automatic_rollback_keeps_drift_while_the_pauses_are_unreadable() {
     hide(fixture.session(), PAUSES);
     fixture.configure(&health("false"));
     fixture.commit("third", &[("a.zk", "/a\n  n = 1\n/b\n  n = 3\n")]);
-    let said = fixture.both(&fixture.treekeeper.run(&["sync", "--wait"]).expect(9));
+    let said = fixture.both(&fixture.treekeeper.run(&["sync", "--revision", "main"]).expect(9));
     assert!(said.contains("rolled back") && said.contains(KEPT), "{said}");
     assert_eq!(fixture.session().json("/a")["n"], 99);
     assert_eq!(fixture.session().json("/b")["n"], 2);
@@ -118,7 +118,8 @@ fn status_and_verdicts_remain_available_with_corrupt_pauses() {
     let state = |commit: &str| fixture.run(&format!("fleet --commit {commit}")).expect(0).stdout;
     assert!(state(&passed).contains("dev   passed"), "{}", state(&passed));
     assert!(state(&newer).contains("dev   unknown"), "{}", state(&newer));
-    fixture.run("sync --wait --cluster dev-1").expect(0);
+    fixture.run("sync --cluster dev-1").expect(3);
+    fixture.run("sync --revision main --cluster dev-1").expect(0);
     fixture.treekeeper.run(&["sync", "--cluster", "prod-1"]);
     assert_eq!(
         fixture.version_of("prod-1"),

@@ -172,7 +172,7 @@ fn failed_value_is_detected_despite_application_keys_or_whitespace() {
     fixture.run("sync --wait").expect(0);
 
     commit(&fixture, "overwrite", DECLARATION, "2");
-    fixture.run("sync").expect(0);
+    fixture.run("sync --no-wait").expect(0);
     fixture.session().set(PATH, br#"{"ttl":2,"pause":true}"#);
     fixture.run("sync --wait").expect(9);
     assert_eq!(fixture.session().json(PATH), json!({"ttl": 1, "pause": true}));

@@ -102,9 +102,10 @@ fn has_value_edits(values: Versions<Option<&Value>>) -> bool {
             let leaves = values.map(|value| value.map(|value| leaves("", value)).unwrap_or_default());
             has_line_edits(leaves.as_ref().map(Vec::as_slice))
         }
-        (Some(Value::String(_)), Some(Value::String(_))) => {
+        (Some(Value::String(_) | Value::Bytes(_)), Some(Value::String(_) | Value::Bytes(_))) => {
             let lines = values.map(|value| match value {
                 Some(Value::String(text)) => lines(text.to_str_lossy().as_bytes()),
+                Some(Value::Bytes(bytes)) => lines(bytes),
                 _ => Vec::new(),
             });
             has_line_edits(lines.as_ref().map(Vec::as_slice))

@@ -24,8 +24,8 @@ use treekeeper_model::history::Entry;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
-    Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Revision, Text, Tree,
-    ZnodePath, Zxid,
+    Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, OnDrift, Overlay, Revision,
+    Text, Tree, ZnodePath, Zxid,
 };
 use treekeeper_sources::layer::LayerLimits;
 use treekeeper_sources::treefile::{ParseLimits, SourceFile};
@@ -310,6 +310,8 @@ fn options() -> SyncOptions {
             lock: LockStyle::Zktools,
             ..Policy::default()
         },
+        // Most worlds have no deployed files, which the other modes need.
+        on_drift: Some(OnDrift::Overwrite),
         ..SyncOptions::default()
     }
 }

@@ -29,7 +29,7 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
         base: &base,
         options: SavedOptions {
             only_prunes: false,
-            on_drift: Default::default(),
+            on_drift: OnDrift::Overwrite,
             path: ".".to_owned(),
             overlay: Overlay::Merge,
             prune_roots: false,

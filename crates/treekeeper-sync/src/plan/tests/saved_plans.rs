@@ -124,7 +124,7 @@ fn saved_plan_is_readable_and_contains_no_secrets() {
     "zookeeper":"zk1:2181/prod",
     "repository":"cccccccccccccccccccccccccccccccccccccccc",
     "commit":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb",
-    "options":{"path":".","overlay":"merge","prune_roots":false,"bump":"commit"},
+    "options":{"path":".","overlay":"merge","prune_roots":false,"bump":"commit","on_drift":"keep"},
     "key":"07070707070707070707070707070707",
     "hosts":{"version":"v1","data_version":4},
     "state":{"data_version":7,"czxid":81},
@@ -142,7 +142,7 @@ fn saved_plan_is_readable_and_contains_no_secrets() {
     {"path":"/a/stays","reason":"holds-ephemeral"},
     {"path":"/a/stays/session","reason":"ephemeral","session":"0xe6"}],
     "orphans":[],
-    "digest":"sha256:fa571b87a3ffe5f74779e5b72202beb66114dd0bce24295627f639611946c6d9"}
+    "digest":"sha256:d858f033bf64dbe48455137f726ccbf8bb9b2e6850b60bc8b63167ca4c75fc87"}
     "#);
 }
 
@@ -225,7 +225,7 @@ fn invalid_saved_plan_is_rejected_with_a_hint() {
     hint: create a new plan with this release: `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text[..text.len() / 2]), @r"
-    the file is not a plan written by `plan --out` (line 18, column 0)
+    the file is not a plan written by `plan --out` (line 17, column 144)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said(&text.replace("v1", "v2")), @"

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::StopNote;
 use treekeeper_model::code::Code;
-use treekeeper_model::follow_up::StepFailure;
+use treekeeper_model::follow_up::{FAILURES_MAX, StepFailure};
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::{Emptied, REWOUND};
 use treekeeper_model::{CommandSpan, CommitSpan, NAMED_MAX, Phrase, Revision, listed, phrase, utc};
@@ -77,7 +77,10 @@ pub(super) struct NotifiedState {
     /// Whether the cluster's stage is stuck.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_stuck: bool,
-    /// The time of the last failed reload or command.
+    /// The keys of the failed reloads and commands, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failed_steps: Vec<String>,
+    /// The form of `failed_steps` up to 0.10.0: the time of the last failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     step_failed: Option<Timestamp>,
     /// Whether a reload is owed after an attempt without a verdict.
@@ -278,8 +281,7 @@ impl NotifiedState {
         let notified = self
             .verdicts
             .replace(events.iter().map(|it| it.key.clone()).collect());
-        let latest = report.verdict().map(|it| it.since);
-        let failed = self.failed;
+        let failed = self.failed.take();
         // Without a record of earlier notifications, older failures are not reported.
         let is_new = |derived: &VerdictEvent| match (&notified, failed) {
             (Some(notified), _) => !notified.contains(&derived.key),
@@ -287,17 +289,11 @@ impl NotifiedState {
             (None, Some((since, is_back))) if since == derived.since => {
                 derived.event == Event::RolledBack && !is_back
             }
-            (None, _) => Some(derived.since) >= latest,
+            (None, _) => derived.is_latest,
         };
 
         let mut news = Vec::new();
         for derived in events.into_iter().filter(is_new) {
-            // Keep the record in the format of 0.3.0 up to date too.
-            if derived.event != Event::VerdictOverdue && derived.part != Part::EarlyFailure {
-                self.failed = self
-                    .failed
-                    .max(Some((derived.since, derived.event == Event::RolledBack)));
-            }
             let part = match derived.part {
                 Part::Failure { is_repeat } => Part::Failure {
                     is_repeat: is_repeat && notified.iter().any(|keys| keys.contains(&derived.early_key())),
@@ -351,23 +347,14 @@ impl NotifiedState {
         };
         let failed = report.verdict().filter(|it| it.state == VerdictState::Failed);
         // A refused deployment has an event of its own.
-        let is_new = |failure: &&StepFailure| {
-            Some(failure.at) > self.step_failed
-                && !(failure.is_refusal && failure.commit.as_ref() == failed.map(|verdict| &verdict.commit))
+        let has_own_event = |failure: &StepFailure| {
+            failure.is_refusal && failure.commit.as_ref() == failed.map(|verdict| &verdict.commit)
         };
-        let mut news: Vec<String> = steps
-            .failures
-            .iter()
-            .filter(is_new)
+        let new = self.new_failures(&steps.failures).into_iter();
+        let mut news: Vec<String> = new
+            .filter(|failure| !has_own_event(failure))
             .map(ToString::to_string)
             .collect();
-
-        self.step_failed = steps
-            .failures
-            .iter()
-            .map(|it| it.at)
-            .chain(self.step_failed)
-            .max();
 
         // An owed reload is notified when an attempt first ends without a verdict, and again if searches then fail.
         let has_failing_search = report.has(Kind::SearchFails);
@@ -382,6 +369,31 @@ impl NotifiedState {
         news.iter()
             .map(|why| phrase!("At {}, {}.", commit, why))
             .collect()
+    }
+
+    /// Returns the open failures that were not notified yet, and records them as notified.
+    fn new_failures<'a>(&mut self, open: &'a [StepFailure]) -> Vec<&'a StepFailure> {
+        // The time only tells two runs apart, since each failure can come from another clock.
+        let key = |failure: &StepFailure| {
+            let sync_id = failure.sync_ids.last().map_or("", String::as_str);
+            format!("{sync_id} {}", failure.at)
+        };
+
+        // Releases up to 0.10.0 had notified the log as far as the failure with this time.
+        let mark = self.step_failed.take();
+        let marked = open.iter().rposition(|failure| Some(failure.at) == mark);
+        let unmarked = open.iter().skip(marked.map_or(0, |place| place + 1));
+        let new = unmarked
+            .filter(|it| !self.failed_steps.contains(&key(it)))
+            .collect();
+
+        // The keys of closed failures stay for a while, because an unreadable log shows none as open.
+        let keys: Vec<String> = open.iter().map(key).collect();
+        self.failed_steps.retain(|old| !keys.contains(old));
+        self.failed_steps.extend(keys);
+        let excess = self.failed_steps.len().saturating_sub(FAILURES_MAX);
+        self.failed_steps.drain(..excess);
+        new
     }
 
     /// Records the failing hosts, and returns a message if any of them is new.

@@ -3,6 +3,7 @@
 use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
 };
+use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::{ClusterVersion, DataVersion, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
@@ -347,4 +348,48 @@ fn full_outbox_drops_the_oldest_messages() {
     assert_eq!(outbox.keep_only(&["forge"]), 198);
     assert!(outbox.waiting("people").next().is_none() && outbox.waiting("forge").next().is_some());
     assert_eq!(Outbox::read(b"noise"), Outbox::default());
+}
+
+/// A cluster whose commands have failed at these hours.
+fn with_failed_steps(hours: &[i64]) -> StatusInputs {
+    let failure = |hour: &i64| StepFailure {
+        sync_ids: vec![format!("sync-{hour}")],
+        commit: Revision::parse(OLD),
+        step: format!("command {hour}"),
+        reason: format!("command {hour} failed"),
+        at: now() + jiff::SignedDuration::from_hours(*hour),
+        is_refusal: false,
+        is_open: true,
+    };
+    let mut known = report(OLD);
+    reading(&mut known).after_sync.failures = hours.iter().map(failure).collect();
+    known
+}
+
+#[test]
+fn failure_from_a_fast_clock_hides_no_later_failure() {
+    let sink = chat("people", &[Event::AfterSyncFailed]);
+    let mut outbox = Outbox::default();
+    let mut count = |hours| {
+        said(&mut outbox, &sink, &with_failed_steps(hours))
+            .matches("failed.")
+            .count()
+    };
+
+    assert_eq!(count(&[9]), 1);
+    assert_eq!(count(&[9, 0]), 1);
+    assert_eq!(count(&[]), 0, "the log is unreadable");
+    assert_eq!(count(&[9, 0]), 0);
+    assert_eq!(count(&[0, -9]), 1);
+}
+
+#[test]
+fn outbox_of_0_10_0_repeats_no_failure_and_hides_none() {
+    let sink = chat("people", &[Event::AfterSyncFailed]);
+    let mut outbox = Outbox::read(br#"{"said":{"step_failed":"2026-01-02T12:20:00Z"}}"#);
+    let said = said(&mut outbox, &sink, &with_failed_steps(&[1, 9, 0]));
+    assert!(
+        said.contains("command 0") && said.matches("failed.").count() == 1,
+        "{said}"
+    );
 }

@@ -18,6 +18,8 @@ pub(super) struct VerdictEvent<'a> {
     /// When the watch began.
     pub since: Timestamp,
     pub part: Part,
+    /// Whether the event is of the verdict that the status shows, of a later one, or of the newest commit.
+    pub is_latest: bool,
 }
 
 impl VerdictEvent<'_> {
@@ -32,26 +34,33 @@ const EARLY: &str = "failing";
 
 /// Returns all events of a cluster's verdicts, oldest first; `None` if it has none or they cannot be read.
 pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
-    let of_verdict = |verdict| of_verdict(verdict, pin(report));
     let Some(ledger) = report.reading().and_then(|it| it.ledger()) else {
-        return report.verdict().map(of_verdict);
+        return report
+            .verdict()
+            .map(|verdict| of_verdict(verdict, pin(report), true));
     };
+
+    let mut events = Vec::new();
+    let mut is_latest = false;
+    for verdict in &ledger.verdicts {
+        is_latest |= report
+            .verdict()
+            .is_none_or(|shown| shown.commit == verdict.commit);
+        events.extend(of_verdict(verdict, pin(report), is_latest));
+    }
+
     let own = ledger.stage.as_ref().map(|it| &it.cluster);
-    let invalid = ledger.rejections.iter().filter_map(|it| match &it.cause {
-        Cause::Invalid { reason, at } if Some(&it.cluster) == own => {
-            let text = phrase!("{} failed: {}.", it.commit, reason);
-            Some(event("invalid", Event::DeploymentFailed, text, &it.commit, *at))
+    for rejection in ledger.rejections.iter().filter(|it| Some(&it.cluster) == own) {
+        if let Cause::Invalid { reason, at } = &rejection.cause {
+            let commit = &rejection.commit;
+            let text = phrase!("{} failed: {}.", commit, reason);
+            events.push(VerdictEvent {
+                is_latest: report.target().is_none_or(|newest| newest == commit),
+                ..event("invalid", Event::DeploymentFailed, text, commit, *at)
+            });
         }
-        _ => None,
-    });
-    Some(
-        ledger
-            .verdicts
-            .iter()
-            .flat_map(of_verdict)
-            .chain(invalid)
-            .collect(),
-    )
+    }
+    Some(events)
 }
 
 /// Returns the pin, which only a rollback by hand sets.
@@ -74,12 +83,13 @@ pub(super) fn by_hand(from: &Revision, pin: &Pin) -> Phrase {
     )
 }
 
-fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>) -> Vec<VerdictEvent<'a>> {
+fn of_verdict<'a>(verdict: &'a Verdict, pin: Option<&Pin>, is_latest: bool) -> Vec<VerdictEvent<'a>> {
     let commit = &verdict.commit;
     let mut events = Vec::new();
     let mut add = |key: &str, kind: Event, text: Phrase, part: Part| {
         events.push(VerdictEvent {
             part,
+            is_latest,
             ..event(key, kind, text, commit, verdict.since)
         });
     };
@@ -141,6 +151,7 @@ fn event<'a>(
         commit,
         since,
         part: Part::Alone,
+        is_latest: false,
     }
 }
 

@@ -28,7 +28,7 @@ const PATHS_BYTES_MAX: usize = 64 << 10;
 /// The maximum number of operations in a merged record; it only needs those that still wait for the result.
 const SYNC_IDS_MAX: usize = 8;
 /// The maximum number of failures, which equals the length of the history.
-const FAILURES_MAX: usize = 100;
+pub const FAILURES_MAX: usize = 100;
 /// How often the steps of a rollback are refused before the daemon stops retrying them.
 const REFUSALS_MAX: u32 = 6;
 

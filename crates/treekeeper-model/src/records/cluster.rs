@@ -156,6 +156,8 @@ pub struct Host {
     pub state: Option<String>,
     /// The modification time of the host's znode, in milliseconds since 1970 by the server's clock, if it was read.
     pub modified_ms: Option<i64>,
+    /// The transaction that last wrote the host's znode, if it was read.
+    pub reported: Option<Zxid>,
     /// The transaction that registered the host, if it was read.
     pub registered: Option<Zxid>,
 }
@@ -172,6 +174,7 @@ impl Host {
             role: None,
             state: None,
             modified_ms: None,
+            reported: None,
             registered: None,
         }
     }

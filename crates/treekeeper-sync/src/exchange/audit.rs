@@ -4,7 +4,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_model::audit::{AUDIT_PATH, ENTRIES_MAX, EntryName};
 
 use super::own_node::create_below_own;
-use super::{Client, Mode};
+use super::{Client, Mode, ReadNode};
 
 /// The maximum number of reads in flight.
 const READS_IN_FLIGHT_MAX: usize = 64;
@@ -29,14 +29,14 @@ pub async fn append_audit<C: Client>(
     Ok(())
 }
 
-/// Returns the data of the entries, newest first: all of them, or those of one action. An entry that may not be read is empty.
-pub async fn read_audit<C: Client>(client: &C, id: Option<&str>) -> Result<Vec<Vec<u8>>, C::Error> {
+/// Returns the entries, newest first: all of them, or those of one action. An entry that may not be read is `None`.
+pub async fn read_audit<C: Client>(client: &C, id: Option<&str>) -> Result<Vec<Option<ReadNode>>, C::Error> {
     let mut names = EntryName::sorted(&client.children(AUDIT_PATH).await?);
     names.retain(|name| id.is_none_or(|id| id == name.id()));
     let read = |name: EntryName| async move {
         match client.get(&name.path()).await {
-            Err(error) if C::is_denied(&error) => Ok(Some(Vec::new())),
-            read => read.map(|node| node.map(|node| node.data.to_vec())),
+            Err(error) if C::is_denied(&error) => Ok(Some(None)),
+            read => read.map(|node| node.map(Some)),
         }
     };
     let reads = stream::iter(names.into_iter().rev().take(ENTRIES_MAX).map(read));

@@ -220,6 +220,7 @@ impl ReadCluster {
                 role: properties.get("role").map(shown),
                 state: properties.get("state").map(shown),
                 modified_ms: Some(node.mtime_ms),
+                reported: Some(node.mzxid),
                 registered: Some(node.czxid),
             });
             if is_linked {

@@ -1,12 +1,14 @@
 //! State that a cluster's daemons share through ZooKeeper: leader election, queued requests and the heal history.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use treekeeper_model::lock_queue::CandidateOwner;
 use treekeeper_model::{DataVersion, printable};
 
 use super::own_node::{create_below_own, create_own};
-use super::{Client, Found, Mode, ReadNode};
+use super::{Client, Found, Mode, ReadNode, Stat};
 use crate::reconciler::election::{self, LEADER_PATH};
 use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
 use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
@@ -24,6 +26,10 @@ pub struct Replica {
     has_znode: bool,
     /// Whether that session has a candidate, but may no longer write or list the election.
     is_demoted: bool,
+    /// When that session first saw its candidate, by the client's clock.
+    joined_at: Option<Duration>,
+    /// When the server created that candidate, if this daemon leads.
+    created_at: Option<Timestamp>,
 }
 
 /// The result of an election.
@@ -54,6 +60,7 @@ impl Replica {
             self.writable_at = 0;
             self.has_znode = false;
             self.is_demoted = false;
+            self.joined_at = None;
         }
 
         // A candidate that cannot see the election would keep all later ones waiting.
@@ -62,10 +69,13 @@ impl Replica {
         let mut names = listed?;
         if election::role(&names, client.id()).is_none() {
             let path = format!("{LEADER_PATH}/{}", election::candidate(client.id()));
+            self.joined_at = None;
             create_below_own(client, &path, data, Mode::EphemeralSequential).await?;
             self.has_znode = true;
             names = client.children(LEADER_PATH).await?;
         }
+
+        self.joined_at.get_or_insert_with(|| client.now());
 
         // Somebody may have deleted the candidate already.
         let role = election::role(&names, client.id()).unwrap_or(Role::Standby);
@@ -102,6 +112,13 @@ impl Replica {
                 return Err(error);
             }
         }
+
+        let own = if role == Role::Leader {
+            leader.as_ref()
+        } else {
+            None
+        };
+        self.created_at = own.and_then(|own| Timestamp::from_millisecond(own.stat.ctime_ms).ok());
 
         let since_ms = leader.as_ref().map_or(0, |leader| leader.stat.ctime_ms);
         let leader = leader.and_then(|leader| CandidateOwner::of(&String::from_utf8_lossy(&leader.data)));
@@ -147,6 +164,12 @@ impl Replica {
         self.candidate == Some(session)
     }
 
+    /// Returns the time by the server's clock, which all replicas share; `None` unless this daemon leads.
+    pub fn server_time(&self, client: &impl Client) -> Option<Timestamp> {
+        let elapsed = client.now().saturating_sub(self.joined_at?);
+        self.created_at?.checked_add(elapsed).ok()
+    }
+
     /// Tells the leader that the branch may have moved.
     pub async fn forward<C: Client>(client: &C) -> Result<(), C::Error> {
         create_own(client, &format!("{REQUESTS_PATH}/{POLL}"), b"")
@@ -156,12 +179,13 @@ impl Replica {
 
     /// Stores heals for the next leader. Call it before healing: this daemon may die in between.
     pub async fn keep_heals<C: Client>(
+        &self,
         client: &C,
         heals: &Heals,
         now: Moment,
         time: Timestamp,
     ) -> Result<(), C::Error> {
-        let data = heals.to_bytes(now, time);
+        let data = heals.to_bytes(now, time, self.server_time(client).unwrap_or(time));
         if client.set(HEALS_PATH, &data, DataVersion::ANY).await?.is_none() {
             create_own(client, HEALS_PATH, &data).await?;
         }
@@ -170,8 +194,8 @@ impl Replica {
 }
 
 impl Elected {
-    /// Returns the requests for the leader, oldest first, each with its creation time and its path; none for a standby.
-    pub async fn requests<C: Client>(&self, client: &C) -> Result<Vec<(i64, String, Request)>, C::Error> {
+    /// Returns the requests for the leader, oldest first, each with its metadata and its path; none for a standby.
+    pub async fn requests<C: Client>(&self, client: &C) -> Result<Vec<(Stat, String, Request)>, C::Error> {
         let mut found = Vec::new();
         if self.role == Role::Standby {
             return Ok(found);
@@ -179,15 +203,11 @@ impl Elected {
         for name in client.children(REQUESTS_PATH).await? {
             let path = format!("{REQUESTS_PATH}/{name}");
             if let Some(node) = client.get(&path).await? {
-                let created_ms = node.stat.ctime_ms;
-                found.push((
-                    created_ms,
-                    path,
-                    Request::of(&name, &node.data, created_ms, self.since_ms),
-                ));
+                let request = Request::of(&name, &node.data, node.stat.ctime_ms, self.since_ms);
+                found.push((node.stat, path, request));
             }
         }
-        found.sort_by(|(at, path, _), (other_at, other, _)| (at, path).cmp(&(other_at, other)));
+        found.sort_by_key(|(stat, ..)| stat.czxid);
         Ok(found)
     }
 }

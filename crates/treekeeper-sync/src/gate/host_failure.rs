@@ -127,7 +127,7 @@ impl Deploys<'_> {
         }
 
         // A host keeps the error of an earlier commit until it starts to deploy this one.
-        let is_recent = host.modified_ms > self.cluster.hosts_node.as_ref().and_then(|node| node.modified_ms);
+        let is_recent = host.reported > self.cluster.hosts_node.as_ref().and_then(|node| node.zxid);
         if self.reports_commit(host) {
             // The host has failed to return to the commit, after a part of another one.
             return is_recent && self.last_deploy(&host.name).is_some();

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{Revision, ZnodePath};
 
@@ -57,6 +57,9 @@ pub struct StoredHeals {
     commit: Option<Revision>,
     /// Each znode, the number of its heals, and when the last one was.
     healed: Vec<(ZnodePath, usize, Timestamp)>,
+    /// How far the clock of those times was ahead of the server's.
+    #[serde(default)]
+    skew_ms: i64,
 }
 
 /// The decision on which drifted znodes to heal.
@@ -91,9 +94,15 @@ impl HealScope {
 impl Heals {
     /// Returns the heals that the previous leader stored in [`HEALS_PATH`].
     ///
-    /// `clock` is the wall-clock time at `now`.
-    pub fn inherited(stored: &StoredHeals, now: Moment, clock: Timestamp) -> Heals {
-        let StoredHeals { commit, healed } = stored.clone();
+    /// They age by the server's clock, which shows `server_time` at `now`, so a leader with a fast clock forgets none.
+    pub fn inherited(stored: &StoredHeals, now: Moment, server_time: Timestamp) -> Heals {
+        let clock = server_time.checked_add(SignedDuration::from_millis(stored.skew_ms));
+        Heals::unexpired(stored, now, clock.unwrap_or(server_time))
+    }
+
+    /// Returns the stored heals that still count if their writer's clock shows `clock` at `now`.
+    fn unexpired(stored: &StoredHeals, now: Moment, clock: Timestamp) -> Heals {
+        let StoredHeals { commit, healed, .. } = stored.clone();
         let known = healed.into_iter().filter_map(|(path, count, at)| {
             let age = Duration::try_from(clock.duration_since(at)).unwrap_or_default();
             (age < REMEMBERED && count > 0).then(|| {
@@ -108,8 +117,8 @@ impl Heals {
         }
     }
 
-    /// Returns the data for [`HEALS_PATH`].
-    pub fn to_bytes(&self, now: Moment, clock: Timestamp) -> Vec<u8> {
+    /// Returns the data for [`HEALS_PATH`]. At `now`, our clock shows `clock` and the server's `server_time`.
+    pub fn to_bytes(&self, now: Moment, clock: Timestamp, server_time: Timestamp) -> Vec<u8> {
         let mut bytes = 0;
         let healed = self
             .done
@@ -123,6 +132,7 @@ impl Heals {
         let kept = StoredHeals {
             commit: self.commit.clone(),
             healed: healed.collect(),
+            skew_ms: clock.as_millisecond() - server_time.as_millisecond(),
         };
         serde_json::to_vec(&kept).unwrap_or_else(|_| unreachable!("it is plain JSON"))
     }
@@ -147,7 +157,7 @@ impl Heals {
 
     /// Returns the contested znodes among the stored heals, which are no longer healed.
     pub fn contested(stored: &StoredHeals, clock: Timestamp) -> Vec<ZnodePath> {
-        let healed = Heals::inherited(stored, Moment::ZERO, clock).done.into_iter();
+        let healed = Heals::unexpired(stored, Moment::ZERO, clock).done.into_iter();
         healed
             .filter(|(_, healed)| healed.is_contested())
             .map(|(path, _)| path)
@@ -265,8 +275,9 @@ mod tests {
         assert_eq!(turn(&mut heals, &found, 0), (2, 0, 0, None));
         assert_eq!(turn(&mut heals, &found[..1], 30), (1, 0, 0, None));
         let clock = |seconds: i64| Timestamp::from_second(1_000_000 + seconds).unwrap();
-        let kept = heals.to_bytes(s(40), clock(40));
-        insta::assert_snapshot!(String::from_utf8_lossy(&kept), @r#"{"commit":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","healed":[["/a",2,"1970-01-12T13:47:10Z"],["/b",1,"1970-01-12T13:46:40Z"]]}"#);
+        // The first leader's clock is two hours behind.
+        let kept = heals.to_bytes(s(40), clock(40 - 7_200), clock(40));
+        insta::assert_snapshot!(String::from_utf8_lossy(&kept), @r#"{"commit":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","healed":[["/a",2,"1970-01-12T11:47:10Z"],["/b",1,"1970-01-12T11:46:40Z"]],"skew_ms":-7200000}"#);
         // It starts at 100, and its time with it.
         let inherit = |at| Heals::inherited(&serde_json::from_slice(&kept).unwrap(), Moment::ZERO, clock(at));
         let mut next = inherit(100);

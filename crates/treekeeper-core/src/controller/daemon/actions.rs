@@ -2,7 +2,7 @@
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::{ClusterVersion, Revision};
+use treekeeper_model::{ClusterVersion, Revision, Zxid};
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::{Depth, Failure, Timestamp};
@@ -32,6 +32,8 @@ pub(super) struct QueueEntry {
     pub(super) request: Box<ActionRequest>,
     /// When the action was queued, in milliseconds since 1970 by the server's clock.
     pub(super) created_ms: i64,
+    /// The transaction that queued the action.
+    pub(super) created: Zxid,
 }
 
 impl QueueEntry {
@@ -54,8 +56,7 @@ impl QueueEntry {
             .hosts_node
             .as_ref()
             .filter(|node| node.version == Ok(ClusterVersion::Stop));
-        self.request.action.overrides().force
-            && stopped.and_then(|node| node.modified_ms) > Some(self.created_ms)
+        self.request.action.overrides().force && stopped.and_then(|node| node.zxid) > Some(self.created)
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
-use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
 use treekeeper_sync::plan::{Change, DriftFingerprint, Plan};
@@ -123,7 +122,9 @@ impl<P: Process> Daemon<P> {
         let now = self.now();
         let mut heals = self.heals(connection.session()).await?.clone();
         heals.healed(marks.clone(), now);
-        Replica::keep_heals(connection.session(), &heals, now, self.runtime.time()).await?;
+        self.replica
+            .keep_heals(connection.session(), &heals, now, self.runtime.time())
+            .await?;
 
         let backlog = if automatic.is_some() {
             Backlog::LeftToWatcher
@@ -157,11 +158,12 @@ impl<P: Process> Daemon<P> {
     /// Returns the heals of the last hour, including the previous leader's.
     pub(super) async fn heals(&mut self, session: &SessionOf<P>) -> Result<&mut Heals, Problem> {
         let now = self.now();
+        let time = self.replica.server_time(session).unwrap_or(self.runtime.time());
         match &mut self.replica.heals {
             Some(heals) => Ok(heals),
             unread => {
                 let records = records::read(session).await?;
-                Ok(unread.insert(Heals::inherited(records.heals.known()?, now, self.runtime.time())))
+                Ok(unread.insert(Heals::inherited(records.heals.known()?, now, time)))
             }
         }
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join;
+use treekeeper_model::Zxid;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::utc;
@@ -139,11 +140,12 @@ impl<P: Process> Daemon<P> {
         let found = elected.requests(session).await?;
         self.actions.clear();
 
-        for (created_ms, path, request) in found {
+        for (stat, path, request) in found {
             let queued = |id, request| QueueEntry {
                 id,
                 request,
-                created_ms,
+                created_ms: stat.ctime_ms,
+                created: Zxid(stat.czxid),
             };
             match request {
                 Request::Action(id, request) => {

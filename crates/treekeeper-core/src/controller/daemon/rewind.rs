@@ -217,17 +217,13 @@ impl<P: Process> Daemon<P> {
         }
 
         // A sync from a timer also writes `/hosts`, but only the audit log shows a decision. Without it, the stop holds.
-        let log = match audit::log(session).await {
+        // Both times are the server's: transaction ids repeat after a restore, and an entry's own time is an operator's.
+        let entries = match audit::written_since(session, stopped_ms).await {
             Err(problem) if problem.code() == Some(Code::DENIED) => return Ok(false),
-            log => log?,
+            entries => entries?,
         };
-        Ok(log.entries.iter().any(|entry| {
-            matches!(&entry.action[..], "stop" | "resume")
-                && entry.state == ActionState::Succeeded
-                && entry
-                    .at
-                    .parse()
-                    .is_ok_and(|at: Timestamp| at.as_second() >= stopped_ms / 1_000)
+        Ok(entries.iter().any(|entry| {
+            matches!(&entry.action[..], "stop" | "resume") && entry.state == ActionState::Succeeded
         }))
     }
 

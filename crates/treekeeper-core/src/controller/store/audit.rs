@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
-use treekeeper_sync::exchange::{append_audit, read_audit};
+use treekeeper_sync::exchange::{ReadNode, append_audit, read_audit};
 use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 
 use crate::controller::connection::ClusterClient;
@@ -85,6 +85,19 @@ pub async fn log(session: &impl ClusterClient) -> Result<AuditReport, Problem> {
     Ok(report)
 }
 
+/// Returns the readable entries that were written at or after a time, in milliseconds since 1970 by the server's clock.
+///
+/// # Errors
+/// Fails on NoAuth or a lost session.
+pub async fn written_since(session: &impl ClusterClient, since_ms: i64) -> Result<Vec<AuditEntry>, Problem> {
+    let nodes = read_audit(session, None).await?;
+    let recent = nodes
+        .iter()
+        .flatten()
+        .filter(|node| node.stat.ctime_ms >= since_ms);
+    Ok(recent.filter_map(decode).collect())
+}
+
 /// Returns the audit entry of one action.
 ///
 /// # Errors
@@ -138,8 +151,8 @@ async fn settled(session: &impl ClusterClient, id: Option<&str>) -> Result<Audit
 async fn read(session: &impl ClusterClient, id: Option<&str>) -> Result<AuditReport, Problem> {
     let mut report = AuditReport::default();
     let mut places = BTreeMap::new();
-    for data in read_audit(session, id).await? {
-        let Ok(entry) = serde_json::from_slice::<AuditEntry>(&data) else {
+    for node in read_audit(session, id).await? {
+        let Some(entry) = node.as_ref().and_then(decode) else {
             report.unreadable += 1;
             continue;
         };
@@ -151,4 +164,8 @@ async fn read(session: &impl ClusterClient, id: Option<&str>) -> Result<AuditRep
         }
     }
     Ok(report)
+}
+
+fn decode(node: &ReadNode) -> Option<AuditEntry> {
+    serde_json::from_slice(&node.data).ok()
 }

@@ -225,6 +225,29 @@ fn status_after_a_restore_suggests_a_plan_before_resuming() {
 }
 
 #[test]
+fn earlier_resume_from_a_fast_clock_does_not_lift_a_lost_stop() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["stop", "resume"]);
+    let session = cluster.fixture.session();
+    for name in session.children("/treekeeper/audit") {
+        let path = format!("/treekeeper/audit/{name}");
+        let mut entry = session.json(&path);
+        entry["at"] = "2100-01-01T00:00:00Z".into();
+        session.set(&path, entry.to_string().as_bytes());
+    }
+    cluster.copy = cluster.server.back_up();
+    cluster.fixture.push(2);
+    cluster.run(&["sync", "stop"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    let version = cluster.fixture.session().get("/hosts");
+    cluster.fixture.session().set("/hosts", &version);
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+}
+
+#[test]
 fn restore_is_detected_even_after_a_later_sync() {
     let mut cluster = BackedUp::new();
     cluster.fixture.push(2);

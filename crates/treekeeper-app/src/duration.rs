@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use treekeeper_model::quoted;
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::action::PauseEnd;
 
 use super::problem::Problem;
 
@@ -43,16 +43,15 @@ pub fn seconds(duration: Duration) -> String {
     format!("{}s", duration.as_secs())
 }
 
-/// Parses a timestamp such as `2026-01-02T18:00Z`, or a duration from `now`.
+/// Parses the end of a pause: a timestamp such as `2026-01-02T18:00Z`, or a duration.
 ///
 /// # Errors
 /// Fails if the text is neither.
-pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
+pub fn until(text: &str) -> Result<PauseEnd, Problem> {
     if let Ok(time) = text.parse() {
-        return Ok(time);
+        return Ok(PauseEnd::At(time));
     }
-    let span = parse(text).ok();
-    span.and_then(|span| now.checked_add(span).ok()).ok_or_else(|| {
+    parse(text).map(PauseEnd::after).map_err(|_| {
         Problem::usage(format!("{} is not a valid time", quoted(text)))
             .with_hint("specify a time with a time zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
     })
@@ -64,8 +63,8 @@ mod tests {
 
     #[test]
     fn end_time_accepts_a_timestamp_or_a_duration() {
-        let read = |text| until(text, Timestamp::UNIX_EPOCH).map(|time| time.to_string());
-        assert_eq!(read("2h").unwrap(), "1970-01-01T02:00:00Z");
+        let read = |text| until(text).map(|end| end.to_string());
+        assert_eq!(read("2h").unwrap(), "2h");
         assert_eq!(read("2026-01-02T18:00Z").unwrap(), "2026-01-02T18:00:00Z");
         assert_eq!(read("2026-01-02T18:00:00+02:00").unwrap(), "2026-01-02T16:00:00Z");
         insta::assert_snapshot!(read("tomorrow").unwrap_err(), @r#""tomorrow" is not a valid time"#);

@@ -3,9 +3,9 @@
 pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::pauses::Pauses;
+use treekeeper_model::pauses::{Pauses, RESUMED};
 use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed};
+use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed, utc};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::problem::Problem;
@@ -14,17 +14,42 @@ use crate::zk::Session;
 /// Adds a pause, which replaces its author's earlier pause with the same scope, and returns the message for the user.
 ///
 /// # Errors
-/// Fails if there are too many pauses, and on NoAuth or a lost session.
+/// Fails if the pause is over and replaces none, if there are too many pauses, and on NoAuth or a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
-    let now = Timestamp::now();
+    let now = pause.at;
     let pause = &Pause {
         reason: pause.reason.as_deref().map(masked_text),
         ..pause.clone()
     };
-    let before = update(session, |kept| kept.with(pause.clone(), now).counting(pause)).await?;
-    let after = before.with(pause.clone(), now);
+    // A time in the past may come from a slow clock, so the caller must learn that nothing was paused.
+    let past = pause
+        .hold
+        .until()
+        .filter(|until| *until != RESUMED && *until <= now);
+    let is_void = |stored: &Pauses| past.is_some() && !stored.lasting(now).any(|other| pause.replaces(other));
+    let add = |stored: &Pauses| {
+        if is_void(stored) {
+            return stored.clone();
+        }
+        stored.with(pause.clone(), now).counting(pause)
+    };
 
-    if pause.hold.until().is_some_and(|until| until <= now) {
+    let before = update(session, add).await?;
+    if let Some(past) = past
+        && is_void(&before)
+    {
+        let message = format!(
+            "the pause would end at {}, but it is already {}",
+            utc(past),
+            utc(now)
+        );
+        return Err(
+            Problem::usage(message).with_hint("check this machine's clock, or specify a duration such as 2h")
+        );
+    }
+
+    let after = add(&before);
+    if !pause.lasts(now) {
         return Ok(ended(pause, &before, &after, now));
     }
     let is_longer = |other: &&Pause| other.hold.is_of(&pause.hold) && other.hold.until() > pause.hold.until();
@@ -46,17 +71,19 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
 fn ended(end: &Pause, before: &Pauses, after: &Pauses, now: Timestamp) -> String {
     let is_gone = |pause: &&Pause| after.lasting(now).all(|left| left != *pause);
     let gone: Vec<Phrase> = before.lasting(now).filter(is_gone).map(Pause::line).collect();
+    let same = after.lasting(now).find(|other| other.hold.is_of(&end.hold));
     let wider = after.lasting(now).find(|other| other.hold.covers(&end.hold));
     let narrower = after
         .lasting(now)
         .filter(|other| end.hold.covers(&other.hold))
         .count();
 
-    let result = match (wider, narrower) {
-        (Some(wider), _) => format!("A wider pause still applies. {}", wider.reported()),
+    let result = match (same, wider, narrower) {
+        (Some(same), ..) => format!("Another pause still applies. {}", same.reported()),
+        (_, Some(wider), _) => format!("A wider pause still applies. {}", wider.reported()),
         _ if gone.is_empty() => "Nothing changed: there is no such pause.".to_owned(),
-        (None, 0) => end.reported_at(now),
-        (None, count) => format!(
+        (None, None, 0) => end.reported_at(now),
+        (None, None, count) => format!(
             "The pause ended; `status` lists the remaining {}.",
             counted(count, "narrower pause")
         ),

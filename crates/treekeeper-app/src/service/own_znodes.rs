@@ -29,11 +29,12 @@ pub(super) async fn write(
     };
     Ok(match action {
         Action::Pause(PauseBody(hold)) => {
+            let now = Timestamp::now();
             let added = Pause {
-                hold: hold.clone(),
+                hold: hold.map_end(|end| end.time(now)),
                 by: by.to_owned(),
                 reason,
-                at: Timestamp::now(),
+                at: now,
             };
             let text = pause::pause(session, &added).await?;
             ActionResult::of(Conclusion::done(&text), &interventions::text_reply(text))

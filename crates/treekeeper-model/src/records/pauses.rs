@@ -1,4 +1,6 @@
 //! Timed pauses. They are stored in the cluster, so that every daemon respects them, and expire automatically.
+//!
+//! A writer's clock may be ahead, so a pause that it takes for expired stays stored until its place is needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
@@ -18,6 +20,8 @@ pub const PAUSES_MAX: usize = 100;
 
 /// The end of a pause that lasts until an operator resumes, in the year 2200: every release needs a time there.
 pub const UNTIL_RESUMED: Timestamp = Timestamp::constant(7_258_118_400, 0);
+/// The end that asks to resume. No clock arrives at it by being wrong.
+pub const RESUMED: Timestamp = Timestamp::UNIX_EPOCH;
 /// The prefix of the reason of a pause that a restore created.
 pub const RESTORED: &str = "restored from backup ";
 /// The limits on the number of restore pauses and on the size of their paths; beyond either, pauses are merged into
@@ -28,16 +32,13 @@ const RESTORED_BYTES_MAX: usize = 64 << 10;
 /// The activity that a pause suspends, and the pause's end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "what", rename_all = "kebab-case")]
-pub enum Hold {
+pub enum Hold<End = Timestamp> {
     /// Host deploys, until the next sync.
     Hosts,
     /// Self-healing of this znode and its descendants, or of all znodes.
-    Heal {
-        path: Option<ZnodePath>,
-        until: Timestamp,
-    },
+    Heal { path: Option<ZnodePath>, until: End },
     /// The deployment of new commits by daemons.
-    Sync { until: Timestamp },
+    Sync { until: End },
 }
 
 /// A pause with an end.
@@ -61,6 +62,22 @@ pub struct Pauses {
     /// Counts `resume --sync`, which also accepts a restore of ZooKeeper on the machines that have noticed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resumes: Option<u64>,
+}
+
+impl<End> Hold<End> {
+    /// Returns the same pause with its end converted.
+    pub fn map_end<Other>(&self, convert: impl FnOnce(&End) -> Other) -> Hold<Other> {
+        match self {
+            Hold::Hosts => Hold::Hosts,
+            Hold::Heal { path, until } => Hold::Heal {
+                path: path.clone(),
+                until: convert(until),
+            },
+            Hold::Sync { until } => Hold::Sync {
+                until: convert(until),
+            },
+        }
+    }
 }
 
 impl Hold {
@@ -100,6 +117,20 @@ impl Pause {
         self.reason
             .as_ref()
             .is_some_and(|reason| reason.starts_with(REWOUND))
+    }
+
+    /// Returns whether the pause has not expired.
+    pub fn lasts(&self, now: Timestamp) -> bool {
+        self.hold.until().is_some_and(|until| until > now)
+    }
+
+    /// Returns whether this pause takes the place of another one: that of the same author and activity.
+    pub fn replaces(&self, other: &Pause) -> bool {
+        other.hold.is_of(&self.hold) && other.by == self.by && !other.is_of_a_rewind()
+    }
+
+    fn was_added_with(&self, other: &Pause) -> bool {
+        self.at == other.at && self.by == other.by
     }
 
     fn is_of_a_restore(&self) -> bool {
@@ -185,7 +216,7 @@ impl Pause {
 impl Pauses {
     /// Counts the end of the pauses of automatic syncs, if `pause` is that.
     pub fn counting(mut self, pause: &Pause) -> Pauses {
-        if matches!(pause.hold, Hold::Sync { until } if until.is_zero()) {
+        if pause.hold == (Hold::Sync { until: RESUMED }) {
             self.resumes = Some(self.resumes.unwrap_or(0).saturating_add(1));
         }
         self
@@ -198,25 +229,31 @@ impl Pauses {
 
     /// Returns the pauses that have not expired.
     pub fn lasting(&self, now: Timestamp) -> impl Iterator<Item = &Pause> {
-        let lasts = move |pause: &&Pause| pause.hold.until().is_some_and(|until| until > now);
-        self.pauses.iter().filter(lasts)
+        self.pauses.iter().filter(move |pause| pause.lasts(now))
     }
 
-    /// Returns the pauses with `pause` added, replacing its author's earlier pause of the same activity. Expired pauses
-    /// are dropped.
+    /// Returns the pauses with `pause` added, replacing its author's earlier pause of the same activity.
     ///
-    /// A pause whose time is over ends those of all authors. Ending the pause of a path that has none ends the pauses below that path.
+    /// The end [`RESUMED`] ends the pauses of all authors. If its path has none, it ends the pauses below that path.
     pub fn with(&self, pause: Pause, now: Timestamp) -> Pauses {
-        let is_end = pause.hold.until().is_some_and(|until| until <= now);
-        let ends_below = is_end && !self.lasting(now).any(|other| other.hold.is_of(&pause.hold));
-        let is_replaced = |other: &Pause| {
-            let is_own = other.by == pause.by && !other.is_of_a_rewind();
-            (other.hold.is_of(&pause.hold) && (is_end || is_own))
-                || (ends_below && pause.hold.covers(&other.hold))
-        };
-        let others = self.lasting(now).filter(|other| !is_replaced(other));
-        let mut pauses: Vec<Pause> = others.cloned().collect();
-        pauses.push(pause);
+        let mut pauses = self.pauses.clone();
+        if pause.hold.until() == Some(RESUMED) {
+            let ends_below = !self.lasting(now).any(|other| other.hold.is_of(&pause.hold));
+            let is_ended = |other: &Pause| {
+                other.hold.is_of(&pause.hold) || (ends_below && pause.hold.covers(&other.hold))
+            };
+            pauses.retain(|other| !is_ended(other));
+        } else {
+            pauses.retain(|other| !pause.replaces(other));
+            pauses.push(pause);
+        }
+
+        let is_operators = |pause: &Pause| !pause.is_of_a_restore();
+        while pauses.iter().filter(|it| is_operators(it)).count() > PAUSES_MAX
+            && let Some(place) = first_expired(&pauses, is_operators, now)
+        {
+            pauses.remove(place);
+        }
         Pauses {
             pauses,
             ..self.clone()
@@ -227,9 +264,9 @@ impl Pauses {
     ///
     /// Where there are too many paths, their ancestors are paused instead.
     pub fn with_healing_of(&self, paths: &[ZnodePath], pause: &Pause) -> Pauses {
-        // Drop expired pauses. Only those that restores of backups have set may be merged below.
-        let lasting = self.lasting(pause.at).cloned();
-        let (mut restored, mut pauses): (Vec<Pause>, Vec<Pause>) = lasting.partition(Pause::is_of_a_restore);
+        // Only the pauses that restores of backups have set may be dropped or merged below.
+        let stored = self.pauses.iter().cloned();
+        let (mut restored, mut pauses): (Vec<Pause>, Vec<Pause>) = stored.partition(Pause::is_of_a_restore);
 
         // A pause covers a subtree, so only the topmost paths need one.
         let all: BTreeSet<&ZnodePath> = paths.iter().collect();
@@ -244,13 +281,20 @@ impl Pauses {
         );
 
         let bytes = |all: &[Pause]| all.iter().map(|it| it.path().as_str().len()).sum::<usize>();
+        let is_over_limit = |all: &[Pause]| all.len() > RESTORED_MAX || bytes(all) > RESTORED_BYTES_MAX;
+        while is_over_limit(&restored)
+            && let Some(place) = first_expired(&restored, |_| true, pause.at)
+        {
+            restored.remove(place);
+        }
+
         let mut depth = restored
             .iter()
             .map(|it| it.path().names().count())
             .max()
             .unwrap_or(0);
-        while restored.len() > RESTORED_MAX || bytes(&restored) > RESTORED_BYTES_MAX {
-            restored = merged(restored, depth);
+        while is_over_limit(&restored) {
+            restored = merged(restored, depth, pause);
             depth = depth.saturating_sub(1);
         }
 
@@ -263,10 +307,7 @@ impl Pauses {
 
     /// Returns the pauses without those that were added like `pause`.
     pub fn without(&self, pause: &Pause) -> Pauses {
-        let others = self
-            .pauses
-            .iter()
-            .filter(|it| (it.at, &it.by) != (pause.at, &pause.by));
+        let others = self.pauses.iter().filter(|it| !it.was_added_with(pause));
         Pauses {
             pauses: others.cloned().collect(),
             ..self.clone()
@@ -320,9 +361,16 @@ impl Pauses {
     }
 }
 
+/// Returns the place of the selected pause that has expired first, if any has.
+fn first_expired(pauses: &[Pause], is_selected: impl Fn(&Pause) -> bool, now: Timestamp) -> Option<usize> {
+    let expired =
+        (0..pauses.len()).filter(|place| is_selected(&pauses[*place]) && !pauses[*place].lasts(now));
+    expired.min_by_key(|place| pauses[*place].hold.until())
+}
+
 /// Merges the pauses into one for each subtree of at most this depth. A merged pause lasts as long as the longest pause
-/// that it replaces and belongs to the oldest, so that a restore that ends its own pause ends no other.
-fn merged(pauses: Vec<Pause>, depth: usize) -> Vec<Pause> {
+/// that it replaces and belongs to another restore than the `newest`, which may take its own pause back.
+fn merged(pauses: Vec<Pause>, depth: usize, newest: &Pause) -> Vec<Pause> {
     let mut by_path: BTreeMap<ZnodePath, Pause> = BTreeMap::new();
     for pause in pauses {
         let path = pause
@@ -332,8 +380,12 @@ fn merged(pauses: Vec<Pause>, depth: usize) -> Vec<Pause> {
             .fold(ZnodePath::root(), |path, name| path.join(name));
         let other = by_path.get(&path).unwrap_or(&pause);
         let until = other.hold.until().max(pause.hold.until()).unwrap_or(pause.at);
-        let oldest = if other.at <= pause.at { other } else { &pause };
-        let merged = oldest.of_healing(path.clone(), until);
+        let older = if other.was_added_with(newest) {
+            &pause
+        } else {
+            other
+        };
+        let merged = older.of_healing(path.clone(), until);
         by_path.insert(path, merged);
     }
     by_path.into_values().collect()
@@ -375,7 +427,7 @@ mod tests {
         assert_eq!(pauses.healing_until(at(1)), Some(at(70)));
         assert_eq!(pauses.heal_paused_paths(at(49)), [ZnodePath::fixed("/a")]);
         assert_eq!(pauses.heal_paused_paths(at(50)), []);
-        assert_eq!(pauses.with(heal(None, 99), at(80)).operator_pause_count(), 2);
+        assert_eq!(pauses.with(heal(None, 99), at(80)).lasting(at(80)).count(), 2);
         let said: Vec<Phrase> = pauses.lasting(at(1)).map(Pause::reported).collect();
         insta::assert_snapshot!(Phrase::joined(&said, "\n"), @"
         Automatic syncs are paused until 1970-01-01T00:01:40Z (by jim since 1970-01-01T00:00:00Z): a drill.
@@ -399,6 +451,44 @@ mod tests {
             Some(at(100))
         );
         assert_eq!(pauses.with(by("eve", 0), at(1)).syncing_until(at(1)), None);
+    }
+
+    #[test]
+    fn pause_from_a_wrong_clock_ends_no_other_pause() {
+        let by = |author: &str, until| Pause {
+            by: author.to_owned(),
+            ..pause(Hold::Sync { until: at(until) })
+        };
+        let pauses = Pauses::default().with(by("bob", 500), at(100));
+        let restore = Pause {
+            reason: Some(format!("{RESTORED}1")),
+            at: at(9_000),
+            ..by("ada", 9_100)
+        };
+
+        for changed in [
+            pauses.with(by("ada", 50), at(100)),
+            pauses.with(by("ada", 9_100), at(9_000)),
+            pauses.with_healing_of(&[ZnodePath::fixed("/a")], &restore),
+        ] {
+            assert!(changed.lasting(at(100)).any(|it| it.by == "bob"));
+        }
+    }
+
+    #[test]
+    fn expired_pauses_make_room_for_new_ones() {
+        let mut pauses = Pauses::default();
+        for second in 1..=150 {
+            let added = Pause {
+                by: second.to_string(),
+                ..pause(Hold::Sync {
+                    until: at(second + 10),
+                })
+            };
+            pauses = pauses.with(added, at(second));
+        }
+        assert_eq!(pauses.operator_pause_count(), PAUSES_MAX);
+        assert_eq!(pauses.lasting(at(150)).count(), 10);
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The arguments of the actions that have several, as the API takes them.
 
-use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::de::{Deserializer, Error};
 use serde::{Deserialize, Serialize};
@@ -9,6 +8,7 @@ use treekeeper_model::{OnDrift, Revision, ZnodePath};
 
 use super::overrides::Overrides;
 use super::path_text::{self, PathText};
+use super::pause_end::PauseEnd;
 
 /// The body of `sync`. Overriding a check needs the role admin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -96,10 +96,11 @@ impl ResumeBody {
     }
 }
 
-/// The body of `pause`. A pause whose time is over ends an earlier one.
+/// The body of `pause`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "PauseFields")]
-pub struct PauseBody(pub Hold);
+#[schemars(with = "PauseFields")]
+pub struct PauseBody(pub Hold<PauseEnd>);
 
 /// The body of `drain`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -158,8 +159,8 @@ struct PauseFields {
     #[serde(default, deserialize_with = "path_text::optional")]
     #[schemars(with = "Option<PathText>")]
     path: Option<ZnodePath>,
-    /// When the pause ends; hosts hold until the next sync.
-    #[schemars(extend("format" = "date-time"))]
+    /// When the pause ends: a time, or a duration such as `30m`. `0s` ends the pauses of all authors, and a time in
+    /// the past only your own. Hosts hold until the next sync.
     until: Option<String>,
 }
 
@@ -205,8 +206,8 @@ impl TryFrom<PauseFields> for PauseBody {
     type Error = &'static str;
 
     fn try_from(PauseFields { what, path, until }: PauseFields) -> Result<PauseBody, &'static str> {
-        let end = until.as_deref().unwrap_or_default().parse::<Timestamp>();
-        let end = end.map_err(|_| "`until` must be a time such as 2026-01-02T03:04:05Z");
+        let end = PauseEnd::parse(until.as_deref().unwrap_or_default());
+        let end = end.ok_or("`until` must be a time such as 2026-01-02T03:04:05Z, or a duration such as 30m");
         Ok(PauseBody(match what {
             Paused::Heal => Hold::Heal { path, until: end? },
             _ if path.is_some() => return Err("`path` applies only to a pause of `heal`"),

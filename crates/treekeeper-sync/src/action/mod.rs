@@ -5,12 +5,12 @@
 mod bodies;
 mod overrides;
 mod path_text;
+mod pause_end;
 mod queued;
 mod step;
 
 use std::fmt;
 
-use jiff::Timestamp;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,7 @@ pub use bodies::{
 };
 pub use overrides::{AfterInterruption, Declaration, Deployer, Override, OverrideKind, Overrides};
 pub use path_text::{PathText, root as managed_root};
+pub use pause_end::PauseEnd;
 pub use step::{Step, StepAction, StepKind, Subject};
 
 /// The maximum number of characters in a reason that the API accepts.
@@ -223,7 +224,12 @@ impl Action {
 
     /// Returns whether the action is `resume --sync`.
     pub fn resumes_syncs(&self) -> bool {
-        matches!(self, Action::Pause(PauseBody(Hold::Sync { until })) if until.is_zero())
+        matches!(
+            self,
+            Action::Pause(PauseBody(Hold::Sync {
+                until: PauseEnd::Resume
+            }))
+        )
     }
 
     /// Returns whether the action takes the cluster lock; of several daemons, only the leader runs such an action.
@@ -250,7 +256,9 @@ impl Action {
     /// Returns the action's kind in the audit log, where the end of a pause is a resume.
     pub fn audit_name(&self) -> &'static str {
         match self {
-            Action::Pause(PauseBody(hold)) if hold.until().is_some_and(Timestamp::is_zero) => {
+            Action::Pause(PauseBody(Hold::Sync { until } | Hold::Heal { until, .. }))
+                if *until == PauseEnd::Resume =>
+            {
                 ActionKind::Resume.name()
             }
             _ => self.kind().name(),
@@ -304,22 +312,27 @@ impl fmt::Display for Action {
     }
 }
 
-fn described(hold: &Hold) -> String {
+fn described(hold: &Hold<PauseEnd>) -> String {
     match hold {
         Hold::Hosts => "pause host deploys".to_owned(),
-        Hold::Sync { until } if until.is_zero() => "resume automatic syncs".to_owned(),
-        Hold::Sync { until } => format!("pause automatic syncs until {until:.0}"),
-        Hold::Heal { path, until } if until.is_zero() => {
+        Hold::Sync {
+            until: PauseEnd::Resume,
+        } => "resume automatic syncs".to_owned(),
+        Hold::Sync { until } => format!("pause automatic syncs {}", until.clause()),
+        Hold::Heal {
+            path,
+            until: PauseEnd::Resume,
+        } => {
             format!(
                 "resume self-healing of {}",
                 path.as_ref().map_or("/", ZnodePath::as_str)
             )
         }
-        Hold::Heal { path: None, until } => format!("pause self-healing until {until:.0}"),
+        Hold::Heal { path: None, until } => format!("pause self-healing {}", until.clause()),
         Hold::Heal {
             path: Some(path),
             until,
-        } => format!("pause self-healing of {path} until {until:.0}"),
+        } => format!("pause self-healing of {path} {}", until.clause()),
     }
 }
 

@@ -4,8 +4,8 @@ use treekeeper_model::pauses::Hold;
 use treekeeper_model::{CommandLine, Phrase, ZnodePath, short_version};
 
 use crate::action::{
-    Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, ResumeBody, Step,
-    StepAction, Subject,
+    Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, PauseEnd, ResumeBody,
+    Step, StepAction, Subject,
 };
 
 impl Action {
@@ -59,14 +59,14 @@ impl Overrides {
     }
 }
 
-/// Returns the command that begins a pause, or ends it if its time is zero.
-fn of_hold(hold: &Hold) -> CommandLine {
+/// Returns the command that begins a pause, or ends it.
+fn of_hold(hold: &Hold<PauseEnd>) -> CommandLine {
     let (flag, path, until) = match hold {
         Hold::Hosts => return CommandLine::new("pause"),
         Hold::Sync { until } => ("--sync", None, until),
         Hold::Heal { path, until } => ("--heal", path.as_ref().map(ZnodePath::as_str), until),
     };
-    if until.is_zero() {
+    if *until == PauseEnd::Resume {
         CommandLine::new("resume").with(flag).with_all(path)
     } else {
         CommandLine::new("pause")

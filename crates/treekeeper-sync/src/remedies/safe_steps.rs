@@ -8,7 +8,9 @@ use treekeeper_model::{Revision, ZnodePath, printable, shell_word};
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
-use crate::action::{Action, CommitBody, GrantBody, PauseBody, Step, StepAction, StepKind, Subject};
+use crate::action::{
+    Action, CommitBody, GrantBody, PauseBody, PauseEnd, Step, StepAction, StepKind, Subject,
+};
 
 /// Returns the steps that remove the cause of a blocker, the safest first. There is at least one.
 pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
@@ -233,7 +235,7 @@ fn after_restore(command: Command) -> Vec<Step> {
     };
     let review = format!("review {plan}, and revert any commit that had failed or was rolled back");
     let resume = Action::Pause(PauseBody(Hold::Sync {
-        until: jiff::Timestamp::UNIX_EPOCH,
+        until: PauseEnd::Resume,
     }));
     vec![
         Step::new(StepKind::Decide, review),

@@ -16,7 +16,7 @@ use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{
-    Action, ActionRequest, HealBody, PauseBody, ResumeBody, RollbackBody, SyncBody,
+    Action, ActionRequest, HealBody, PauseBody, PauseEnd, ResumeBody, RollbackBody, SyncBody,
 };
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::requests::action_name;
@@ -305,7 +305,10 @@ fn pauses_defer_automatic_work_but_not_requested_actions() {
     fixture.deploy("/a\n  x = 1\n/b\n  x = 1\n");
     let replica = Replica::start(&fixture, "one", HEALING);
     replica.wait_for("in-sync");
-    let pause = |hold| replica.order(Action::Pause(PauseBody(hold))).unwrap();
+    let pause = |hold: Hold| {
+        let body = PauseBody(hold.map_end(|until| PauseEnd::At(*until)));
+        replica.order(Action::Pause(body)).unwrap()
+    };
     pause(Hold::Hosts);
     replica.wait_for("paused");
     fixture.write("/b", "{\"x\":8}");

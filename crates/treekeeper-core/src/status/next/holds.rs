@@ -2,8 +2,7 @@
 
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::StepKind::Decide;
-use treekeeper_sync::action::{Action, PauseBody, ResumeBody, Step, Subject};
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody, Step, Subject};
 use treekeeper_sync::remedies::safe_steps::{self, push_fix};
 
 use super::situation::Situation;
@@ -31,8 +30,7 @@ pub fn lifting(hold: &Condition) -> Option<Step> {
 
 /// Returns the step that ends a pause of automatic syncs or of self-healing.
 pub fn end_of(pause: &Pause) -> Step {
-    // A pause whose time is over ends an earlier one.
-    let until = Timestamp::UNIX_EPOCH;
+    let until = PauseEnd::Resume;
     let (text, ended) = match pause.hold.clone() {
         Hold::Heal { path, .. } => ("end the pause of self-healing", Hold::Heal { path, until }),
         Hold::Sync { .. } | Hold::Hosts => ("end the pause of automatic syncs", Hold::Sync { until }),

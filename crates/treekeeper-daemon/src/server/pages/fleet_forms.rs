@@ -17,7 +17,6 @@ use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;
-use treekeeper_sync::operation::Timestamp;
 
 use super::commit::{self, Commit};
 use super::fleet_actions::Form;
@@ -281,7 +280,7 @@ pub(crate) async fn submit(
     Extension(caller): Extension<Caller>,
     fields: String,
 ) -> Response {
-    let mut body = match body_of(&fields, Timestamp::now()) {
+    let mut body = match body_of(&fields) {
         Ok(body) => body,
         Err(problem) => return answer::problem(&problem),
     };

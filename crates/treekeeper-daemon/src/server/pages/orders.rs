@@ -16,7 +16,6 @@ use treekeeper_app::duration::until;
 use treekeeper_app::service::{Answer, Preview, Query as ClusterQuery};
 use treekeeper_model::{CommandLine, Phrase, Revision, shell_word, short_version};
 use treekeeper_sync::action::{ActionKind, Overrides};
-use treekeeper_sync::operation::Timestamp;
 
 use super::changes::ChangeRange;
 use super::commit::Commit;
@@ -419,7 +418,7 @@ pub(crate) async fn submit(
     let Some(act) = ActionForm::named(uri.path().trim_start_matches("/orders/")) else {
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
-    let response = match body_of(&body, Timestamp::now()) {
+    let response = match body_of(&body) {
         Ok(mut body) => {
             // The caller was authorized only for this cluster's stage.
             if act.kind == ActionKind::Retry {
@@ -438,7 +437,7 @@ pub(crate) async fn submit(
 }
 
 /// Converts a submitted form into the body of an API request.
-pub(super) fn body_of(form: &str, now: Timestamp) -> Result<Map<String, Value>, Problem> {
+pub(super) fn body_of(form: &str) -> Result<Map<String, Value>, Problem> {
     let mut fields = fields(form);
     fields.retain(|(_, value)| !value.trim().is_empty());
     let is_of_hosts = fields
@@ -456,7 +455,7 @@ pub(super) fn body_of(form: &str, now: Timestamp) -> Result<Map<String, Value>, 
             "allow_reindex" => body.insert(name, value.split('/').collect()),
             // A pause of the hosts lasts until the next sync.
             "until" | "path" if is_of_hosts => None,
-            "until" => body.insert(name, until(&value, now)?.to_string().into()),
+            "until" => body.insert(name, until(&value)?.to_string().into()),
             _ => body.insert(name, value.into()),
         };
     }
@@ -469,9 +468,8 @@ mod tests {
 
     #[test]
     fn form_fields_are_converted_to_an_api_request_body() {
-        let now = "2026-01-02T03:04:05Z".parse().unwrap();
         let said = |form| {
-            body_of(form, now).map_or_else(
+            body_of(form).map_or_else(
                 |problem| problem.to_string(),
                 |body| Value::Object(body).to_string(),
             )
@@ -485,7 +483,7 @@ mod tests {
         insta::assert_snapshot!(forms.map(said).join("\n"), @r#"
         {"force":true,"reason":"a <b>"}
         {"what":"hosts"}
-        {"path":"/a","until":"2026-01-02T05:04:05Z","what":"heal"}
+        {"path":"/a","until":"2h","what":"heal"}
         "soon" is not a valid time
         "#);
     }

@@ -4,11 +4,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::Restored;
-use treekeeper_core::controller::Runtime as _;
 use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::status::Kind;
 use treekeeper_model::pauses::Hold;
-use treekeeper_sync::action::{Action, DrainBody, PauseBody, ResumeBody, RollbackBody};
+use treekeeper_sync::action::{Action, DrainBody, PauseBody, PauseEnd, ResumeBody, RollbackBody};
 use treekeeper_sync::gate::Expected;
 
 use super::operator::{OnCall, SETTLE};
@@ -16,7 +15,6 @@ use crate::actors::{self, Hardware, Plain, Scene};
 use crate::checker::{Limits, Who};
 use crate::pipeline::author;
 use crate::planted::{Harm, Planted};
-use crate::process::Clock;
 use crate::time::{MILLISECOND, SECOND};
 
 /// The hosts that a cluster with hosts begins with. Only the last one meets faults.
@@ -290,7 +288,7 @@ impl OnCall {
     }
 
     fn pause_of_syncs(&self) -> Action {
-        let until = Clock::of(&self.scene(0).world).time() + Duration::from_secs(24 * 60 * 60);
+        let until = PauseEnd::After(Duration::from_secs(24 * 60 * 60));
         Action::Pause(PauseBody(Hold::Sync { until }))
     }
 }

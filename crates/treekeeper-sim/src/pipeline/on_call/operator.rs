@@ -277,7 +277,7 @@ impl OnCall {
             Action::Pause(PauseBody(hold)) => {
                 let at = Clock::of(&scene.world).time();
                 let pause = Pause {
-                    hold,
+                    hold: hold.map_end(|end| end.time(at)),
                     by: "operator".to_owned(),
                     reason: None,
                     at,

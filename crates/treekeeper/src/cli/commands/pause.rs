@@ -7,7 +7,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::utc;
-use treekeeper_sync::action::{Action, PauseBody};
+use treekeeper_sync::action::{Action, PauseBody, PauseEnd};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::cli::action::ActionArgs;
@@ -78,17 +78,17 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
     )
 }
 
-/// Parses `--until`. A time in the past is more likely a mistake than a request to end everyone's pause.
-fn pause_end(text: &str) -> Result<Timestamp, Problem> {
-    let now = Timestamp::now();
-    let end = until(text, now)?;
-    if end < now {
+/// Parses `--until`. A time in the past is more likely a mistake than a request to end a pause.
+fn pause_end(text: &str) -> Result<PauseEnd, Problem> {
+    let end = until(text)?;
+    if let PauseEnd::At(time) = end
+        && time <= Timestamp::now()
+    {
         return Err(
-            Problem::usage(format!("--until {} is in the past", utc(end))).with_hint(
+            Problem::usage(format!("--until {} is in the past", utc(time))).with_hint(
                 "check the date and the time zone; to end a pause, use `resume` with --sync or --heal",
             ),
         );
     }
-    // This time is over on a daemon's clock too, even if that is behind ours.
-    Ok(if end == now { Timestamp::UNIX_EPOCH } else { end })
+    Ok(end)
 }

@@ -5,8 +5,7 @@ use treekeeper_app::Problem;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
-use treekeeper_sync::action::{Action, PauseBody, ResumeBody};
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody};
 
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
@@ -37,8 +36,7 @@ pub struct ResumeArgs {
 
 /// Ends a stop or a pause, and reports the outcome.
 pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
-    // This time is in the past on every clock, even on a daemon whose clock is behind ours.
-    let until = Timestamp::UNIX_EPOCH;
+    let until = PauseEnd::Resume;
     let action = match &options.heal {
         Some(path) => Action::Pause(PauseBody(Hold::Heal {
             path: path.as_deref().map(znode_path).transpose()?,

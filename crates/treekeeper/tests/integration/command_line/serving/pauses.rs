@@ -2,10 +2,11 @@
 
 use std::fs;
 
+use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
-use crate::support::requests::state;
+use crate::support::requests::{request, state};
 use crate::support::treekeeper::Treekeeper;
 
 /// Waits while the file `slow` exists, and says so with the file `waiting`.
@@ -125,4 +126,52 @@ fn slow_task_does_not_overwrite_a_published_stop_status() {
         assert_eq!(status["stopped"], true);
         status["behind"] == 1
     });
+}
+
+#[test]
+fn pause_through_the_api_never_ends_the_pause_of_another_author() {
+    let fixture = Fixture::for_daemon();
+    fixture.run("sync").expect(0);
+    fixture.run("pause --sync --until 2h").expect(0);
+    let token = fixture.token("ada --role operator");
+    let (_daemon, address) = fixture.serve(&["--tokens", "tokens"]);
+    let post = |until: &str| {
+        let head = format!("POST /api/v1/pause HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}");
+        request(
+            &address,
+            &head,
+            &json!({ "what": "sync", "until": until }).to_string(),
+        )
+    };
+    let lasting = || {
+        let status: Value = serde_json::from_str(&fixture.run("status --json").stdout).unwrap();
+        status["pauses"].as_array().unwrap().len()
+    };
+
+    // A slow clock sends a time that is already over.
+    let (status, answer) = post("2020-01-01T00:00:00Z");
+    assert!(
+        status >= 400 && answer.contains("but it is already"),
+        "{status} {answer}"
+    );
+    assert_eq!(lasting(), 1);
+
+    // The command leaves its duration to the daemon's clock.
+    let ada = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
+    let server = format!("http://{address}");
+    ada.run(&["pause", "--sync", "--until", "30m", "--server", &server])
+        .expect(0);
+    let audit: Value = serde_json::from_str(&fixture.run("audit --json").stdout).unwrap();
+    assert_eq!(audit["entries"][0]["request"], "pause automatic syncs for 30m");
+    assert_eq!(lasting(), 2);
+
+    // A time in the past ends only the caller's own pause.
+    assert!(
+        post("2020-01-01T00:00:00Z")
+            .1
+            .contains("Another pause still applies")
+    );
+    assert_eq!(lasting(), 1);
+    post("2100-01-01T00:00:00Z");
+    assert_eq!(lasting(), 2);
 }

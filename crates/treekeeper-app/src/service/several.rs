@@ -116,6 +116,7 @@ impl FleetAction {
             reason: self.request.reason.as_deref().map(masked_text),
             is_lifted: !is_stop,
             clusters: self.targets.clone(),
+            replaced: None,
         });
 
         fleet.sort_by_key(|(name, _)| !self.is_for(name));

@@ -73,6 +73,7 @@ fn limit_turns(evidence: &mut Evidence) {
 
 fn store_stop(evidence: &mut Evidence) {
     let stop = FleetStop {
+        replaced: None,
         id: "1".to_owned(),
         at: evidence.now,
         by: "operator".to_owned(),

@@ -10,12 +10,15 @@ use super::wait::Wait;
 
 impl Facts {
     /// Returns the stop that other clusters store for this cluster, if it has not been applied yet.
+    ///
+    /// A stop is due unless a record is known to have come after it.
     pub fn stop_due(&self, member: &Member) -> Option<&FleetStop> {
         let own = member.known_stops().iter().find(|it| it.names(&member.name));
         let all = self.members.iter().flat_map(|it| it.known_stops().iter());
-        let news = all.filter(|it| it.is_after(own) && it.names(&member.name));
-        news.max_by_key(|it| (it.at, !it.is_lifted))
-            .filter(|it| !it.is_lifted)
+        let records = all.filter(|it| it.names(&member.name));
+
+        let mut stops = records.clone().filter(|it| !it.is_lifted && it.is_after(own));
+        stops.find(|stop| !records.clone().any(|other| other.supersedes(stop)))
     }
 
     /// Returns the wait of a cluster for which another cluster may store a stop that cannot be read.

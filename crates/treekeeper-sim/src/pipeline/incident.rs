@@ -30,6 +30,7 @@ pub(super) async fn stop_stage(fleet: &Rc<Fleet>, is_lifted: bool) -> Option<()>
         reason: None,
         is_lifted,
         clusters: targets.iter().map(|it| format!("cluster-{it}")).collect(),
+        replaced: None,
     };
     for &cluster in &targets {
         let is_running = !fleet.clusters[cluster]

@@ -1,6 +1,7 @@
 //! Rejections and retries by a person, `rollback_all`, and stuck stages.
 
 use treekeeper_model::RecordFault;
+use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 
 use super::failing_closed::own;
@@ -93,4 +94,51 @@ fn unreadable_stops_hold_other_clusters_despite_promotion_or_interruption() {
     assert_eq!(aims(&facts, 60), expected(3));
     facts.members[2].note_stops(&Observed::Known(Pauses::default()));
     assert!(aims(&facts, 60).starts_with("dev-1: 3; prod-1: 3; prod-2: 3, but"));
+}
+
+/// Plays stops (`S`) and resumes (`R`) of prod-1, and returns the one that is due there. Each word has an id, an hour,
+/// and the places of the clusters that store the record; prod-1 has the place 1.
+fn due_stop(story: &str) -> Option<String> {
+    let mut facts = fleet('1', &["1+"], &["1+", "1+"]);
+    let mut stored = vec![Pauses::default(); facts.members.len()];
+    for word in story.split_whitespace() {
+        let [id, hour, places] = word.split(':').collect::<Vec<_>>().try_into().unwrap();
+        let record = FleetStop {
+            id: id.to_owned(),
+            at: at(hour.parse::<i64>().unwrap() * 3_600),
+            by: "ada".to_owned(),
+            reason: None,
+            is_lifted: id.starts_with('R'),
+            clusters: vec!["prod-1".to_owned()],
+            replaced: None,
+        };
+        for place in places.bytes().map(|digit| usize::from(digit - b'0')) {
+            stored[place] = stored[place].with_stop(record.clone());
+        }
+    }
+
+    for (member, pauses) in facts.members.iter_mut().zip(stored) {
+        member.note_stops(&Observed::Known(pauses));
+    }
+    facts.stop_due(&facts.members[1]).map(|stop| stop.id.clone())
+}
+
+#[test]
+fn stored_stops_are_ordered_without_their_timestamps() {
+    for (story, due) in [
+        // A resume from a fast clock hides no later stop, even if no cluster has seen both.
+        ("R1:9:012 S1:0:02", Some("S1")),
+        ("R1:9:01 S1:0:2", Some("S1")),
+        ("R1:9:0 S1:0:2", Some("S1")),
+        // A stop from a fast clock does not come back after its resume.
+        ("S1:9:012 R1:0:01", None),
+        ("S1:9:02 R1:0:0", None),
+        ("S1:9:012 R1:0:01 S2:0:01 R2:0:1", None),
+        // A stop that was applied is not applied again.
+        ("S1:0:02 S2:9:0 S2:9:1", None),
+        // Of a stop and a resume at the same time, the stop wins.
+        ("S1:0:0 R1:9:02 S1:0:2", Some("S1")),
+    ] {
+        assert_eq!(due_stop(story).as_deref(), due, "{story}");
+    }
 }

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, SELF};
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::safeguards::Safeguard;
+use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 
 use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
 use crate::gate::{Blocker, Policy};
@@ -74,6 +75,13 @@ pub async fn check(
         faults: Vec::new(),
     };
 
+    if planner.leaves_rules_to_others(plan) {
+        return Ok(AclOutcome {
+            blockers: Vec::new(),
+            identities: None,
+        });
+    }
+
     if let Some(scope) = planner.survey_scope(plan, live) {
         let survey = run.shell.survey(scope).await?;
         planner.identify(survey.session);
@@ -116,6 +124,18 @@ impl AclPlanner<'_> {
             scope: &self.operation.context.acl.scope,
             hosts: self.cluster.hosts_path.path(),
         })
+    }
+
+    /// Returns whether this is a rollback from a machine without the cluster's `[acl]`, which cannot resolve the rules.
+    ///
+    /// It keeps every ACL as it is. A new znode or decrypted data would be unprotected, so they still need the rules.
+    fn leaves_rules_to_others(&self, plan: &Plan) -> bool {
+        let mut lacking = self.operation.options.admission.lacking.iter();
+        let (creates, ..) = plan.parts();
+        self.policy.intent == Intent::Rollback
+            && lacking.any(|safeguard| matches!(safeguard, Safeguard::Acl { .. }))
+            && creates.is_empty()
+            && self.desired.is_some_and(|desired| desired.encrypted.is_empty())
     }
 
     /// Returns the znodes to read with the session's identities; `None` if the plan depends on no ACL.

@@ -171,8 +171,12 @@ pub enum Bug {
     AgentForgetsWrites,
     /// A daemon does not store the write of `/hosts` that it has seen.
     DaemonForgetsHosts,
-    /// An approval from before the deployment of a commit still counts after a force push has removed that commit.
-    ApprovalOutlivesForcePush,
+    /// The passes and approvals of a commit's ancestors still count after a force push has removed that commit.
+    AncestorOutlivesForcePush,
+    /// A command does not see the record of the cluster's safeguards.
+    SafeguardsUnread,
+    /// A rollback from a machine without Solr owes no reload.
+    ReloadNotLeft,
     /// The plan of a new commit ends without a next step.
     PlanOffersNoSync,
 }

@@ -1,8 +1,10 @@
 //! Fetches the branch for several clusters at once.
 
+use std::collections::BTreeSet;
+
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Mirrored;
-use treekeeper_core::promotion::Branch;
+use treekeeper_core::promotion::{Branch, Divergence};
 use treekeeper_model::Revision;
 use treekeeper_sync::operation::Failure;
 
@@ -51,6 +53,23 @@ pub async fn branch_at(
         .run_until_cancelled(list, cancel)
         .await
         .map(Branch::new)
+}
+
+/// Compares a removed commit with the branch that ends at `tip`, without contacting the remote. It blocks.
+///
+/// # Errors
+/// Fails if the mirror cannot be read.
+pub fn divergence(
+    mut source: RepositorySource,
+    removed: &Revision,
+    tip: Revision,
+) -> Result<Divergence, Failure> {
+    let mirror = source.mirror()?;
+    let mut newer = BTreeSet::new();
+    if mirror.count_between(removed, &tip).map_err(failure)?.is_some() {
+        newer.extend(mirror.between(removed, &tip, COMMITS_MAX).map_err(failure)?);
+    }
+    Ok(Divergence { tip, newer })
 }
 
 /// Returns the source's commit and branch from the mirror, if it is named by its id and the remote is down.

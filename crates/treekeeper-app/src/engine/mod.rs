@@ -46,7 +46,7 @@ use crate::progress::Amount;
 use crate::solr::Solr;
 
 pub use against::run_against;
-pub use branch::{branch, branch_at, mirrored};
+pub use branch::{branch, branch_at, divergence, mirrored};
 pub use collection_keys::Collections;
 pub use commit_cache::CommitCache;
 pub use connection::{Connection, ConnectionOptions};

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
-use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
+use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 use treekeeper_sync::plan::TreeDigest;
 
+use crate::engine;
 use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::worker::blocking;
@@ -93,6 +94,14 @@ impl TreeReader {
             Ok(next.and_then(|next| change.recurrence(&since?, &failed?, &next)))
         })
         .await
+    }
+
+    /// Compares a commit that a force push has removed with the branch that ends at `tip`.
+    ///
+    /// # Errors
+    /// The mirror cannot be read now.
+    pub async fn divergence(self, removed: Revision, tip: Revision) -> Result<Divergence, Problem> {
+        blocking(move || Ok(engine::divergence(self.repository.source(None), &removed, tip)?)).await
     }
 
     /// Returns the commits behind a failure; `None` if the mirror is busy or lacks them.

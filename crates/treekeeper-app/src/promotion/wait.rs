@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::status;
-use treekeeper_core::controller::watch::Watch;
+use treekeeper_core::controller::watch::{CheckTimer, Watch};
 use treekeeper_core::observation::DaemonPresence;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
@@ -60,6 +60,7 @@ impl Wait {
         cancel: &CancellationToken,
     ) -> Conclusion {
         let mut connection = None::<Connection>;
+        let timer = CheckTimer::default();
         let mut of_rollback = Vec::new();
         let poll = async || {
             // The wait outlasts a lost session: the next poll opens another one.
@@ -69,7 +70,7 @@ impl Wait {
             };
             let connection = connection.insert(usable);
 
-            let Some(watch) = Watch::of(service, cancel) else {
+            let Some(watch) = Watch::of(service, &timer, cancel) else {
                 return self.stored_state(service, connection).await.map(Some);
             };
 

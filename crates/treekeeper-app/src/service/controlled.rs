@@ -11,7 +11,7 @@ use treekeeper_core::admission::{ServiceRules, SyncRequest};
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
 use treekeeper_core::observation::Records;
-use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
+use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::GitFailure;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
@@ -234,6 +234,10 @@ impl Service for ClusterService {
 
     async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem> {
         self.trees()?.recurrence(comparison.clone()).await
+    }
+
+    async fn divergence(&self, removed: &Revision, tip: &Revision) -> Result<Divergence, Problem> {
+        self.trees()?.divergence(removed.clone(), tip.clone()).await
     }
 
     async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange> {

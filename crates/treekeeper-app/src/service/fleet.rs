@@ -184,7 +184,7 @@ pub async fn survey_for(
     .await
 }
 
-/// Returns the facts, with the digests of the trees that the stages compare.
+/// Returns the facts, with the ancestry of removed commits and the digests of the trees that the stages compare.
 async fn with_trees(
     fleet: &FleetSettings,
     branch: Arc<Branch>,
@@ -194,9 +194,21 @@ async fn with_trees(
         stages: Arc::clone(&fleet.stages),
         branch,
         members,
+        divergences: Arc::default(),
     };
+    let repositories = fleet.repositories()?;
 
-    for (place, (settings, repository)) in fleet.clusters.iter().zip(fleet.repositories()?).enumerate() {
+    // The removed commits come first, since they decide which trees are compared.
+    for (place, (settings, repository)) in fleet.clusters.iter().zip(&repositories).enumerate() {
+        for (removed, tip) in facts.missing_divergences(&facts.members[place]) {
+            let reader = TreeReader::new(repository, &settings.rules());
+            if let Ok(found) = reader.divergence(removed.clone(), tip).await {
+                facts.note_divergence(removed, found);
+            }
+        }
+    }
+
+    for (place, (settings, repository)) in fleet.clusters.iter().zip(repositories).enumerate() {
         // Digests can show that further digests are needed.
         loop {
             let missing = facts.missing_trees(&facts.members[place]);

@@ -115,6 +115,7 @@ fn evidence() -> Evidence {
         .into(),
         members: vec![member("a"), member("b")],
         branch: Arc::new(Branch::new(vec![commit('2'), commit('1'), commit('0')])),
+        divergences: Arc::default(),
     };
     let watch = WatchRules {
         every: Default::default(),

@@ -13,7 +13,7 @@ use super::operate::{Backlog, finish, finish_forced, may_be_outdated, operate};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::store::{ledger, records, status};
-use super::watch::Watch;
+use super::watch::{CheckTimer, Watch};
 use super::{safeguards, turn};
 use crate::admission::{Clearance, ServiceRules, SyncRequest, Trigger, check_reviewed};
 use crate::observation::{DaemonPresence, Records};
@@ -120,7 +120,7 @@ pub async fn sync<S: Service>(
     // the daemon's watcher or the waiting command takes all further steps with `Watch::step`.
     receipt.needs_watch = *trigger == Trigger::Command && needs_watch(request, &receipt, &records, &rules);
     if !trigger.is_poll()
-        && let Some(watch) = Watch::of(service, run.cancel)
+        && let Some(watch) = Watch::of(service, &CheckTimer::default(), run.cancel)
     {
         Box::pin(watch.conclude(run.connection, &mut receipt)).await;
     }

@@ -19,8 +19,8 @@ use super::store::records;
 use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{
-    Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Facts, Member, Stage, StageEvents,
-    StageView, Unavailable,
+    Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Divergence, Facts, Member, Stage,
+    StageEvents, StageView, Unavailable,
 };
 
 /// How long stages wait for the first read of a new cluster, whose verdicts may affect them.
@@ -151,13 +151,19 @@ impl Promoter {
         });
     }
 
+    /// Records the comparison of a removed commit with the branch.
+    pub(super) fn note_divergence(&self, removed: Revision, divergence: Divergence) {
+        self.state
+            .modify(|state| state.facts.note_divergence(removed, divergence));
+    }
+
     /// Returns whether the facts are incomplete because a new cluster is still being read.
     pub(super) fn is_starting(&self) -> bool {
         !self.state.get().unread.is_empty()
     }
 
     /// Records the state of a cluster, or the reason why it is unreachable.
-    pub(super) fn report(&self, name: &str, health: Result<Observed<ClusterHealth>, String>) {
+    pub(super) fn report(&self, name: &str, health: Result<Observed<ClusterHealth>, String>, now: Timestamp) {
         self.state.modify_if(|state| {
             let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) else {
                 return false;
@@ -166,6 +172,11 @@ impl Promoter {
             match health {
                 Ok(health) => member.note_health(&health),
                 Err(why) => member.unavailable = Some(Unavailable::Unreachable(why)),
+            }
+
+            let began = |member: &Member| member.health.ledger.current_verdict().map(|it| it.since);
+            if began(member) != began(&before) {
+                member.verdict_seen_at = Some(now);
             }
             state.unread.remove(name) || *member != before
         });
@@ -267,6 +278,7 @@ impl Promoter {
                     facts.has_unstored(member, &rejections[view.index])
                         || !facts.missing_trees(member).is_empty()
                         || !facts.missing_comparisons(member).is_empty()
+                        || !facts.missing_divergences(member).is_empty()
                 }),
                 is_stop_due: has_stops && facts.stop_due(member).is_some(),
                 news: view.map(|view| StageEvents {

@@ -23,7 +23,7 @@ use super::written::Written;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::observation::Records;
 use crate::problem::Problem;
-use crate::promotion::{Comparison, Facts, FailedChange, Member};
+use crate::promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
 use crate::status::GitFailure;
 use crate::status::drift::Compared;
@@ -137,6 +137,8 @@ pub trait Service: Clone {
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>>;
     /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.
     async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem>;
+    /// Compares a commit that a force push has removed with the branch that ends at `tip`.
+    async fn divergence(&self, removed: &Revision, tip: &Revision) -> Result<Divergence, Problem>;
     /// Finds the commits behind a failure in the mirror, within a few seconds.
     async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange>;
     /// Returns the znodes that a commit's `ignore` entries name without a wildcard; `None` if it cannot be read.

@@ -1,6 +1,6 @@
 //! The order of commits on the branch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::Revision;
 
@@ -10,6 +10,15 @@ pub struct Branch {
     /// The commits, newest first.
     commits: Vec<Revision>,
     ages: BTreeMap<Revision, usize>,
+}
+
+/// The comparison of the branch with a commit that a force push has removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Divergence {
+    /// The tip of the branch at the time of the comparison.
+    pub tip: Revision,
+    /// The commits of the branch that are not ancestors of the removed commit; none if the mirror lacks that commit.
+    pub newer: BTreeSet<Revision>,
 }
 
 impl Branch {

@@ -45,8 +45,8 @@ pub(super) struct StageEvaluator<'a> {
     now: Timestamp,
     /// The newest commit that the stage has rejected.
     floor: Option<&'a Revision>,
-    /// When the stage last deployed a commit that it still has, and that a force push has removed from the branch.
-    removed_since: Option<Timestamp>,
+    /// The commits that the stage still has, and that a force push has removed from the branch.
+    removed: BTreeSet<&'a Revision>,
     /// Whether any cluster has unreadable pauses, so that each need not search the fleet for one.
     has_unread_stops: bool,
     /// A cache, by commit and approval: each entry takes a pass over the fleet, and every cluster of the stage needs
@@ -132,12 +132,8 @@ impl Facts {
 impl<'a> StageEvaluator<'a> {
     pub(super) fn new(facts: &'a Facts, index: usize, now: Timestamp) -> StageEvaluator<'a> {
         let floor = facts.branch.newest(facts.rejected(index));
-        let removed = facts.members_of(index).filter_map(|member| {
-            let current = member.current().filter(|it| facts.branch.age(it).is_none())?;
-            Some(member.verdict(current).map_or(now, |verdict| verdict.since))
-        });
         StageEvaluator {
-            removed_since: removed.max(),
+            removed: facts.removed_in(index),
             facts,
             index,
             stage: &facts.stages[index],
@@ -168,13 +164,10 @@ impl<'a> StageEvaluator<'a> {
     pub(super) fn decide(&self, first: Option<&str>) -> Decision {
         // The stage holds the newest unrejected commit that any of its clusters has or is applying.
         let branch = &self.facts.branch;
-        let owned = self
-            .members()
-            .flat_map(|member| member.current().into_iter().chain(&member.health.applying));
-        let owned: BTreeSet<&Revision> = owned.collect();
-        let held = branch.newest(owned.into_iter().filter(|it| {
-            self.facts.rejection(self.index, it).is_none() && self.counts(it, || self.first_deployed(it))
-        }));
+        let owned: BTreeSet<&Revision> = self.members().flat_map(Member::owned).collect();
+        let is_held =
+            |commit: &&Revision| self.facts.rejection(self.index, commit).is_none() && self.counts(commit);
+        let held = branch.newest(owned.into_iter().filter(is_held));
         let kept_until = held.and_then(|held| self.kept_until(held));
 
         // While the held commit awaits its verdict, only a promoted commit may replace it.
@@ -257,24 +250,14 @@ impl<'a> StageEvaluator<'a> {
         let verdicts = first.map_or(&[][..], |it| &it.health.ledger.verdicts);
         let passed = verdicts.iter().filter(|it| it.state == VerdictState::Passed);
         let commits = passed.map(|verdict| &verdict.commit);
-        commits
-            .filter(|commit| self.counts(commit, || self.first_deployed(commit)))
-            .collect()
+        commits.filter(|commit| self.counts(commit)).collect()
     }
 
-    /// Returns whether a commit's pass, approval, promotion or deployment, `recorded` at some time, can move the stage.
-    ///
-    /// The branch cannot order a commit that a force push has removed. Whatever was recorded before that commit was
-    /// deployed may be of one of its ancestors, to which the stage must not return.
-    fn counts(&self, commit: &Revision, recorded: impl FnOnce() -> Option<Timestamp>) -> bool {
-        self.removed_since
-            .is_none_or(|since| self.facts.branch.tip() == Some(commit) || recorded() > Some(since))
-    }
-
-    /// Returns when any cluster first had a commit. A slow stage can pass it long after a later one was promoted.
-    fn first_deployed(&self, commit: &Revision) -> Option<Timestamp> {
-        let verdicts = self.facts.members.iter().filter_map(|it| it.verdict(commit));
-        verdicts.map(|verdict| verdict.since).min()
+    /// Returns whether a commit's pass, approval, promotion or deployment can move the stage, which must not return to
+    /// an ancestor of a removed commit.
+    fn counts(&self, commit: &Revision) -> bool {
+        let mut removed = self.removed.iter();
+        removed.all(|removed| self.facts.may_replace(commit, removed))
     }
 
     /// Returns until when the stage keeps its commit; `None` if the commit has passed, cannot pass, or has timed out.
@@ -302,16 +285,13 @@ impl<'a> StageEvaluator<'a> {
             return None;
         }
 
-        // The timeout counts from the last deployment in the stage.
+        // The timeout counts from the last deployment in the stage. If a fast clock could extend it, replicas would
+        // disagree on the stage's commit for hours, and each would wait for the other's turn.
         let deployed = self
             .members()
             .filter(is_new)
-            .filter_map(|member| member.verdict(commit));
-        let until = deployed
-            .map(|it| it.since)
-            .max()?
-            .checked_add(self.stage.timeout)
-            .ok()?;
+            .filter_map(|member| member.watched_since(commit));
+        let until = deployed.max()?.checked_add(self.stage.timeout).ok()?;
         (until > self.now).then_some(until)
     }
 
@@ -467,8 +447,7 @@ impl<'a> StageEvaluator<'a> {
     fn is_valid(&self, approval: &Approval) -> bool {
         let branch = &self.facts.branch;
         let was_known = approval.despite.as_ref() == self.floor && branch.age(&approval.commit).is_some();
-        (was_known || branch.is_newer(&approval.commit, self.floor))
-            && self.counts(&approval.commit, || Some(approval.at))
+        (was_known || branch.is_newer(&approval.commit, self.floor)) && self.counts(&approval.commit)
     }
 
     fn closed(&self) -> Option<Wait> {
@@ -497,10 +476,12 @@ impl<'a> StageEvaluator<'a> {
             self.members().partition(|it| self.facts.holds_turn(it, commit));
 
         // An approval reaches the clusters one by one, and the clusters that get it later keep their places.
+        // A time far in the future comes from another clock, and must not keep those places for hours.
         let approvals = self.members().flat_map(|it| &it.health.ledger.approvals);
-        let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
-        let spreads_until = approved_at.and_then(|at| at.checked_add(APPROVAL_SPREADS).ok());
-        let spreads_until = spreads_until.filter(|until| *until > self.now);
+        let spreads_until = approvals
+            .filter(|it| it.commit == *commit && self.now.duration_since(it.at).abs() < APPROVAL_SPREADS)
+            .filter_map(|it| it.at.checked_add(APPROVAL_SPREADS).ok())
+            .max();
         let is_ready = |member: &&Member| {
             let is_next = |target: &SyncTarget| spreads_until.is_some() && target.commit == *commit;
             targets

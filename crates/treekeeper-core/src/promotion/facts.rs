@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision, phrase};
 use treekeeper_sync::gate::{self, Blame, HostConvergence, Recurrence, UndoneChange};
 
-use super::branch::Branch;
+use super::branch::{Branch, Divergence};
 use super::calendar::Calendar;
 use super::ledger::{Ledger, Verdict, VerdictState};
 
@@ -22,6 +23,8 @@ pub struct Facts {
     /// Sorted by name.
     pub members: Vec<Member>,
     pub branch: Arc<Branch>,
+    /// The comparisons with the branch of the commits that clusters have and that a force push has removed.
+    pub divergences: Arc<BTreeMap<Revision, Divergence>>,
 }
 
 /// A group of clusters that deploy a commit together.
@@ -57,6 +60,8 @@ pub struct Member {
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
     /// How much of the cluster's failed changes some commits would bring back.
     pub recurrences: Arc<BTreeMap<Comparison, Option<Recurrence>>>,
+    /// When a daemon first read the cluster's current verdict, by its own clock. No verdict has begun later.
+    pub verdict_seen_at: Option<Timestamp>,
     /// A number shared by the clusters that notify the same recipients.
     pub audience: usize,
 }
@@ -201,9 +206,20 @@ impl Member {
         self.health.ledger.current.as_ref()
     }
 
+    /// Returns the cluster's current commit, and that of an incomplete sync.
+    pub(super) fn owned(&self) -> impl Iterator<Item = &Revision> {
+        self.current().into_iter().chain(&self.health.applying)
+    }
+
     /// Returns the cluster's verdict on a commit, as last read.
     pub fn verdict(&self, commit: &Revision) -> Option<&Verdict> {
         self.health.ledger.verdict(commit)
+    }
+
+    /// Returns when the watch of a commit began, which is no later than when this process learned of it.
+    pub(super) fn watched_since(&self, commit: &Revision) -> Option<Timestamp> {
+        let since = self.verdict(commit)?.since;
+        Some(self.verdict_seen_at.map_or(since, |seen_at| seen_at.min(since)))
     }
 
     /// Returns whether the cluster is reachable and the commit has passed there.

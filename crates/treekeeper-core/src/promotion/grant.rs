@@ -54,6 +54,8 @@ pub enum CommitActionError {
     NotRequired,
     #[error("the commit is not newer than the deployed commit")]
     NotNewer,
+    #[error("the commit may be older than the deployed commit {0:.12}, which a force push has removed")]
+    BeforeRemoved(Revision),
     #[error("{0}")]
     Gate(Box<Wait>),
     #[error("every cluster already has this commit or a newer one")]
@@ -277,6 +279,12 @@ impl Facts {
             .any(|member| self.branch.is_newer(commit, member.current()));
         if self.is_overtaken(stage, commit) || !(is_needed || rejection.is_some()) {
             return Err(CommitActionError::NotNewer);
+        }
+
+        // The stage would ignore such an approval.
+        let mut removed = self.removed_in(stage).into_iter();
+        if let Some(removed) = removed.find(|it| self.has_divergence(it) && !self.may_replace(commit, it)) {
+            return Err(CommitActionError::BeforeRemoved(removed.clone()));
         }
 
         Ok(Approval {

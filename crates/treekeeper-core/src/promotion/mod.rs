@@ -18,6 +18,7 @@ mod ledger;
 mod recheck;
 mod records;
 mod rejection;
+mod removed;
 mod retry_scope;
 mod reverts;
 mod stops;
@@ -30,7 +31,7 @@ mod watch;
 
 pub use attribution::{CommitChange, FailedChange};
 pub use backlog::Backlog;
-pub use branch::Branch;
+pub use branch::{Branch, Divergence};
 pub use calendar::{Calendar, Freeze, Window};
 pub use checks::CheckRun;
 pub use decide::{ClusterDecision, Decision, StageEvents, SyncTarget};
@@ -42,7 +43,7 @@ pub use records::{Cause, Rejection, Turn, short_digest};
 pub use retry_scope::RetryScope;
 pub use view::StageView;
 pub use wait::Wait;
-pub use watch::{OnFailure, WatchRules, WatchStep};
+pub use watch::{CheckTimes, OnFailure, WatchRules, WatchStep};
 
 #[cfg(test)]
 mod tests;

@@ -49,7 +49,13 @@ fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
 fn check(ledger: &mut Ledger, result: Result<(), &str>, seconds: impl IntoIterator<Item = i64>) {
     for second in seconds {
         ledger.note_hosts(&HostsState::Converged, &RULES);
-        ledger.note_check(result, Duration::ZERO, &HostsState::Converged, &RULES, at(second));
+        let since_last = ledger.last_check().map(|last| at(second).duration_since(last));
+        let times = CheckTimes {
+            now: at(second),
+            took: Duration::ZERO,
+            since_last: since_last.and_then(|it| it.try_into().ok()).unwrap_or_default(),
+        };
+        ledger.note_check(result, &HostsState::Converged, &RULES, times);
     }
 }
 
@@ -87,6 +93,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         },
         unavailable: None,
         audience: 0,
+        verdict_seen_at: None,
         trees: Arc::new(
             ('1'..=tip)
                 .map(|digit| (commit(digit), Some(digit.to_string())))
@@ -100,6 +107,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
             .chain(prod.iter().enumerate().map(|it| member(1, it)))
             .collect(),
         branch: Arc::new(Branch::new(('1'..=tip).rev().map(commit).collect())),
+        divergences: Arc::default(),
     }
 }
 
@@ -141,6 +149,15 @@ fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
 }
 
 #[test]
+fn deployment_from_a_fast_clock_does_not_extend_the_timeout() {
+    let mut facts = fleet('3', &["1+ 2"], &["1+"]);
+    Arc::make_mut(&mut facts.members[0].health.ledger).verdicts[1].since = at(36_000);
+    facts.members[0].verdict_seen_at = Some(at(0));
+    assert_eq!(aims(&facts, 899), "");
+    assert_eq!(aims(&facts, 900), "dev-1: 3");
+}
+
+#[test]
 fn passed_commit_gets_no_warning_for_a_change_that_failed_elsewhere() {
     let mut facts = fleet('3', &["1+ 2! 1", "1+ 2+ 3+"], &["1+"]);
     let recurrence = Recurrence {
@@ -155,13 +172,20 @@ fn passed_commit_gets_no_warning_for_a_change_that_failed_elsewhere() {
     assert!(facts.rejection_warning(0, &commit('2')).is_some());
 }
 
-/// Returns a fleet after a force push. Each commit was first deployed at the second of its digit.
-fn rewritten(branch: &str, dev: &str, prod: &[&str]) -> Facts {
+/// Returns a fleet after a force push, whose mirror lacks the removed commits.
+fn rewritten_elsewhere(branch: &str, dev: &str, prod: &[&str]) -> Facts {
     let mut facts = fleet('5', &[dev], prod);
     facts.branch = Arc::new(Branch::new(branch.chars().map(commit).collect()));
-    for member in &mut facts.members {
-        for verdict in &mut Arc::make_mut(&mut member.health.ledger).verdicts {
-            verdict.since = at(verdict.commit.as_str()[..1].parse().unwrap());
+    facts
+}
+
+/// Returns a fleet after a force push. The ancestors of a removed commit are the commits with lower digits.
+fn rewritten(branch: &str, dev: &str, prod: &[&str]) -> Facts {
+    let mut facts = rewritten_elsewhere(branch, dev, prod);
+    for place in 0..facts.members.len() {
+        for (removed, tip) in facts.missing_divergences(&facts.members[place]) {
+            let newer = branch.chars().map(commit).filter(|it| *it > removed).collect();
+            facts.note_divergence(removed, Divergence { tip, newer });
         }
     }
     facts
@@ -181,18 +205,51 @@ fn force_push_reverts_a_stage_only_if_the_branch_was_rewound() {
 }
 
 #[test]
-fn force_push_cancels_the_grants_from_before_the_removed_commit() {
+fn ancestor_of_a_removed_commit_does_not_count_whenever_it_passed() {
+    let mut facts = rewritten("421", "1+ 2+", &["1+ 3+"]);
+    Arc::make_mut(&mut facts.members[0].health.ledger).verdicts[1].since = at(36_000);
+    assert_eq!(aims(&facts, 0), "dev-1: 4");
+
+    // An incomplete sync of the removed commit counts like its deployment.
+    let mut facts = rewritten("421", "1+ 2+", &["1+", "1+"]);
+    facts.members[1].health.applying = Some(commit('3'));
+    assert_eq!(aims(&facts, 0), "dev-1: 4; prod-1: 3");
+}
+
+#[test]
+fn only_the_tip_counts_if_the_mirror_lacks_the_removed_commit() {
+    let aims = |dev| aims(&rewritten_elsewhere("5421", dev, &["1+ 3+"]), 0);
+    assert_eq!(aims("1+ 2+ 3+ 4+ 5"), "");
+    assert_eq!(aims("1+ 2+ 3+ 4+ 5+"), "prod-1: 5");
+}
+
+#[test]
+fn force_push_cancels_the_grants_of_the_removed_commits_ancestors() {
     for kind in [Grant::Approve, Grant::Promote] {
-        let granted_at = |second| {
-            let mut facts = rewritten("421", "1+ 2+ 3+ 4+", &["1+ 2+ 3+"]);
-            prod(&mut facts).needs_approval = true;
-            let approval = facts.approval(1, kind, &commit('2'), "ada", at(second)).unwrap();
-            Arc::make_mut(&mut facts.members[1].health.ledger).approve(approval);
-            aims(&facts, 9)
-        };
-        assert_eq!(granted_at(2), "prod-1: 4, but stage prod requires an approval");
-        assert_eq!(granted_at(5), "prod-1: 2");
+        let mut before = fleet('3', &["1+ 2+"], &["1+"]);
+        prod(&mut before).needs_approval = true;
+        let approval = before.approval(1, kind, &commit('2'), "ada", at(36_000)).unwrap();
+
+        let mut facts = rewritten("421", "1+ 2+ 3+ 4+", &["1+ 2+ 3+"]);
+        prod(&mut facts).needs_approval = true;
+        Arc::make_mut(&mut facts.members[1].health.ledger).approve(approval);
+        assert_eq!(aims(&facts, 9), "prod-1: 4, but stage prod requires an approval");
+        assert_eq!(
+            grant(&mut facts, kind, '2').unwrap_err().to_string(),
+            "the commit may be older than the deployed commit 333333333333, which a force push has removed"
+        );
     }
+}
+
+#[test]
+fn approval_from_a_fast_clock_keeps_no_turn_for_a_cluster_that_lacks_it() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
+    prod(&mut facts).needs_approval = true;
+    prod(&mut facts).max_parallel = Some(1);
+    let approval = facts.approval(1, Grant::Approve, &commit('2'), "ada", at(36_000));
+    Arc::make_mut(&mut facts.members[2].health.ledger).approve(approval.unwrap());
+    assert!(aims(&facts, 0).ends_with("prod-2: 2"));
+    assert!(aims(&facts, 36_001).ends_with("other clusters are ahead in the queue"));
 }
 
 #[test]

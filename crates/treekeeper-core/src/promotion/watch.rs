@@ -1,7 +1,7 @@
 //! The rules of the health watch: when a new deployment is checked, and when it has passed or failed.
 //!
-//! Only the time between two healthy checks counts, and at most one interval of each gap. A new leader therefore
-//! continues the count, and an outage of all replicas does not count as healthy time.
+//! Only the time between two healthy checks counts, and at most one interval of each gap. The watcher measures that
+//! time itself, so neither an outage of all replicas nor another machine's clock adds healthy time.
 
 use std::time::Duration;
 
@@ -59,6 +59,16 @@ pub enum WatchStep {
     CheckIn(Duration),
     /// The response to a failure is due, and has been started this many times.
     Response(u32),
+}
+
+/// The times of one health check, as the process that ran it has measured them.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckTimes {
+    /// When the check ended.
+    pub now: Timestamp,
+    pub took: Duration,
+    /// The time that has certainly passed since the previous check ended.
+    pub since_last: Duration,
 }
 
 impl WatchRules {
@@ -120,6 +130,11 @@ impl Ledger {
         }
     }
 
+    /// Returns the timestamp of the check that the next one follows.
+    pub fn last_check(&self) -> Option<Timestamp> {
+        self.rechecked().or(self.current_verdict())?.watch.checked_at
+    }
+
     /// Returns the next step.
     pub fn due(&self, hosts: &HostsState, rules: &WatchRules, now: Timestamp) -> WatchStep {
         let Some(verdict) = self.current_verdict() else {
@@ -174,14 +189,17 @@ impl Ledger {
         }
     }
 
-    /// Records the result of a check with its duration, and the state of the hosts after it.
+    /// Records the result of a check, and the state of the hosts after it.
     pub fn note_check(
         &mut self,
         result: Result<(), &str>,
-        took: Duration,
         hosts: &HostsState,
         rules: &WatchRules,
-        now: Timestamp,
+        CheckTimes {
+            now,
+            took,
+            since_last,
+        }: CheckTimes,
     ) {
         // A check after a rollback shows whether the cluster has recovered, and judges no commit.
         if self.rechecked().is_some() {
@@ -191,12 +209,7 @@ impl Ledger {
             return;
         };
 
-        let elapsed = verdict
-            .watch
-            .checked_at
-            .replace(now)
-            .map(|at| now.duration_since(at));
-        let elapsed: Duration = elapsed.and_then(|it| it.try_into().ok()).unwrap_or_default();
+        verdict.watch.checked_at = Some(now);
         let is_good = result.is_ok()
             && *hosts == HostsState::Converged
             && verdict.owed.is_none()
@@ -204,7 +217,7 @@ impl Ledger {
 
         // Only the time between two good checks counts, and at most one interval, since a gap proves nothing.
         if std::mem::replace(&mut verdict.watch.is_counting, is_good) && is_good {
-            let counted = milliseconds(elapsed.min(rules.every + took));
+            let counted = milliseconds(since_last.min(rules.every + took));
             verdict.healthy_ms = verdict.healthy_ms.saturating_add(counted);
         }
 

@@ -1,11 +1,9 @@
-//! The operator of a fleet: stops, resumes, edits by hand, approves, queues actions and runs a plain `sync`.
+//! The operator of a fleet: stops, resumes, edits by hand, approves and queues actions, beside a colleague.
 
 use std::rc::Rc;
-use std::time::Duration;
 
-use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::daemon::queue;
-use treekeeper_core::controller::{Connection, Run, Runtime, Service as _, deploy};
+use treekeeper_core::controller::{Connection, Runtime, Service as _};
 use treekeeper_core::promotion::{CommitAction, Grant};
 use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
@@ -135,12 +133,9 @@ pub(super) async fn approve(fleet: &Rc<Fleet>) {
     let commit = newest
         .filter(|_| scene.setting.bug == Some(Bug::ApprovesNewest))
         .unwrap_or(reviewed);
-    let Ok(mut approval) = facts.approval(stage, Grant::Approve, &commit, "operator", clock.time()) else {
+    let Ok(approval) = facts.approval(stage, Grant::Approve, &commit, "operator", clock.time()) else {
         return;
     };
-    if scene.setting.bug == Some(Bug::ApprovalOutlivesForcePush) {
-        approval.at += Duration::from_secs(365 * 24 * 60 * 60);
-    }
     scene.world.count("promotion: approved");
     for (cluster, _) in facts
         .members

@@ -138,7 +138,9 @@ impl<P: Process> StatusPublisher<P> {
             health.is_deploying = known.is_deploying;
             add_poll_blockers(health, known, schedule.syncing);
         }
-        membership.promoter.report(&membership.name, health);
+        membership
+            .promoter
+            .report(&membership.name, health, service.runtime().time());
     }
 
     fn lock(&self) -> MutexGuard<'_, (StatusInputs, PublicationId)> {

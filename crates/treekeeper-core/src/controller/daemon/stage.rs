@@ -84,6 +84,13 @@ impl<P: Process> StageTask<P> {
                 last_failure = failure;
             }
 
+            let removed = promoter.about(&stage.cluster, Facts::missing_divergences);
+            for (removed, tip) in removed.unwrap_or_default() {
+                match service.divergence(&removed, &tip).await {
+                    Ok(found) => promoter.note_divergence(removed, found),
+                    Err(_) => is_done = false,
+                }
+            }
             if !missing.is_empty() {
                 let count = missing.len();
                 let found = service.digests(missing).await;

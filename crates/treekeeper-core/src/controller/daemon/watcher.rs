@@ -10,7 +10,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::{Receiver, Signal};
 use crate::controller::steps::Steps;
-use crate::controller::watch::Watch;
+use crate::controller::watch::{CheckTimer, Watch};
 use crate::problem::Problem;
 
 /// The pause after a step that failed.
@@ -32,12 +32,13 @@ impl<P: Process> Watcher<P> {
     pub(super) async fn run(mut self, cancel: &CancelOf<P>) {
         let runtime = self.settings.get().service.runtime().clone();
         let mut connection = None::<ConnectionOf<P>>;
+        let timer = CheckTimer::default();
         let mut last_failure = None;
         while !runtime.is_cancelled(cancel) {
             // After every reading of the cluster, the daemon signals whether there is anything to watch.
             let is_due = *self.is_due.take();
             let next = if is_due {
-                Box::pin(self.step(&mut connection, cancel)).await
+                Box::pin(self.step(&mut connection, &timer, cancel)).await
             } else {
                 Ok(None)
             };
@@ -74,10 +75,11 @@ impl<P: Process> Watcher<P> {
     async fn step(
         &self,
         connection: &mut Option<ConnectionOf<P>>,
+        timer: &CheckTimer,
         cancel: &CancelOf<P>,
     ) -> Result<Option<Duration>, Problem> {
         let service = self.settings.get().service.clone();
-        let Some(watch) = Watch::of(&service, cancel) else {
+        let Some(watch) = Watch::of(&service, timer, cancel) else {
             return Ok(None);
         };
         let connection = match connection {

@@ -4,6 +4,7 @@
 //! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
 
 mod response;
+mod timer;
 mod undone;
 
 use std::time::Duration;
@@ -22,8 +23,10 @@ use super::store::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::observation::DaemonPresence;
 use crate::problem::Problem;
-use crate::promotion::{HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
+use crate::promotion::{CheckTimes, HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::status::drift::{Compared, Drift};
+
+pub use timer::CheckTimer;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
@@ -32,6 +35,7 @@ pub struct Watch<'a, S: Service> {
     service: &'a S,
     settings: ServiceRules,
     rules: WatchRules,
+    timer: &'a CheckTimer,
     cancel: &'a Cancel<S>,
 }
 
@@ -54,7 +58,7 @@ pub struct WatchState {
 
 impl<'a, S: Service> Watch<'a, S> {
     /// Returns the watch of a service, if its deployments are watched. `cancel` cancels the steps.
-    pub fn of(service: &'a S, cancel: &'a Cancel<S>) -> Option<Watch<'a, S>> {
+    pub fn of(service: &'a S, timer: &'a CheckTimer, cancel: &'a Cancel<S>) -> Option<Watch<'a, S>> {
         let settings = service.rules();
         let mut rules = settings.watch?;
         if !settings.has_probe {
@@ -65,6 +69,7 @@ impl<'a, S: Service> Watch<'a, S> {
             service,
             rules,
             settings,
+            timer,
             cancel,
         })
     }
@@ -158,9 +163,7 @@ impl<'a, S: Service> Watch<'a, S> {
 
     /// Runs the check or the response that is due.
     async fn judge(&self, connection: &mut S::Connection, seen: WatchState) -> Result<WatchState, Problem> {
-        let due = seen
-            .ledger
-            .due(&seen.hosts, &self.rules, self.service.runtime().time());
+        let due = self.due(&seen.ledger, &seen.hosts);
         let Some(verdict) = seen.ledger.current_verdict() else {
             return Ok(seen);
         };
@@ -193,6 +196,14 @@ impl<'a, S: Service> Watch<'a, S> {
         }
     }
 
+    fn due(&self, ledger: &Ledger, hosts: &HostsState) -> WatchStep {
+        ledger.due(
+            hosts,
+            &self.rules,
+            self.timer.time(ledger, self.service.runtime()),
+        )
+    }
+
     /// Runs the health check, and records its result in the ledger.
     async fn run_check(
         &self,
@@ -222,13 +233,13 @@ impl<'a, S: Service> Watch<'a, S> {
             if ledger.current_verdict() == Some(verdict) && ledger.rechecked() == seen.ledger.rechecked() {
                 let result = result.as_ref().copied().map_err(String::as_str);
                 ledger.note_differences(differing.as_deref().map_err(Problem::message));
-                ledger.note_check(
-                    result,
-                    self.service.runtime().since(began),
-                    hosts,
-                    &self.rules,
-                    self.service.runtime().time(),
-                );
+                let runtime = self.service.runtime();
+                let times = CheckTimes {
+                    now: runtime.time(),
+                    took: runtime.since(began),
+                    since_last: self.timer.since_check(ledger, runtime),
+                };
+                ledger.note_check(result, hosts, &self.rules, times);
             }
         };
         self.unless(self.record(connection.session(), note)).await
@@ -317,7 +328,7 @@ impl<'a, S: Service> Watch<'a, S> {
         .await?;
 
         let hosts = HostsState::from(&hosts_of(&ledger, &cluster));
-        let next = match ledger.due(&hosts, &self.rules, self.service.runtime().time()) {
+        let next = match self.due(&ledger, &hosts) {
             WatchStep::Nothing => None,
             WatchStep::CheckIn(time) => Some(time),
             // The number counts the earlier attempts at a rollback or a stop, so the first attempt starts at

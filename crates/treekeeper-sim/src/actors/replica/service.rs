@@ -12,7 +12,7 @@ use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
 use treekeeper_core::problem::Problem;
-use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_digest};
+use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::GitFailure;
@@ -432,6 +432,19 @@ impl controller::Service for Service {
         Ok(next.and_then(|next| {
             change.recurrence(&self.tree(&change.since)?, &self.tree(&change.failed)?, &next)
         }))
+    }
+
+    async fn divergence(&self, removed: &Revision, tip: &Revision) -> Result<Divergence, Problem> {
+        let repository = &self.scene().repository;
+        let mut newer = repository.line(tip.as_str());
+        if !self.has_bug(Bug::AncestorOutlivesForcePush) {
+            let ancestors = repository.line(removed.as_str());
+            newer.retain(|commit| !ancestors.contains(commit));
+        }
+        Ok(Divergence {
+            tip: tip.clone(),
+            newer: newer.iter().map(|commit| git::revision(commit)).collect(),
+        })
     }
 
     async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange> {

@@ -1,5 +1,7 @@
 //! A force push of the commit that a stage has deployed.
 
+use treekeeper_testkit::waiting::wait;
+
 use crate::support::fixture::Fixture;
 
 const SHOP: (&str, &str) = ("shop.zk", "/app\n  /shop\n");
@@ -58,4 +60,51 @@ fn data_that_a_force_push_only_drops_is_backed_up() {
         let synced = output.stdout + &output.stderr;
         assert!(synced.contains("Saved 1 znode"), "{synced}");
     }
+}
+
+#[test]
+fn rollback_in_an_earlier_stage_does_not_send_a_stage_back() {
+    for has_daemon in [false, true] {
+        let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+        fixture.configure_clusters("git.history = 'any'\n[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'");
+        let old = fixture.push(1);
+        let released = fixture.push(2);
+        for cluster in ["dev-1", "prod-1"] {
+            fixture.run(&format!("sync --wait --cluster {cluster}")).expect(0);
+        }
+
+        // No cluster had the old commit, so it passes in dev only now.
+        fixture.run(&format!("rollback {old} --cluster dev-1")).expect(0);
+        let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
+        fixture.wait_for_verdict("dev-1", &old, "passed");
+        daemon.messages_until_ended("-TERM");
+        fixture.repository.git(&["commit", "--amend", "-m", "Reworded"]);
+
+        let _daemon = has_daemon.then(|| fixture.serve(&["--poll", "1s"]));
+        fixture.run("sync --allow-rewind --cluster prod-1");
+        assert_eq!(fixture.version_of("prod-1"), released);
+
+        // A commit that descends from the new one counts, although it is not the tip.
+        let next = fixture.push(3);
+        fixture.push(4);
+        fixture
+            .run(&format!("promote prod {next} --yes --reason test"))
+            .expect(0);
+        if !has_daemon {
+            fixture.run("sync --cluster prod-1").expect(0);
+        }
+        wait("the promoted commit", || fixture.version_of("prod-1") == next);
+    }
+}
+
+#[test]
+fn ancestor_of_the_removed_commit_cannot_be_promoted() {
+    let fixture = released("");
+    let old = fixture.repository.git(&["rev-parse", "HEAD~"]);
+    fixture.repository.git(&["commit", "--amend", "-m", "Reworded"]);
+
+    let refusal = fixture
+        .run(&format!("promote prod {old} --yes --reason test"))
+        .stderr;
+    assert!(refusal.contains("which a force push has removed"), "{refusal}");
 }

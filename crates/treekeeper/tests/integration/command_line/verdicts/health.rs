@@ -472,3 +472,43 @@ fn deleted_znode_that_is_created_again_delays_verdicts() {
         "{said}"
     );
 }
+
+#[test]
+fn checks_from_a_slow_clock_add_no_healthy_time() {
+    let fixture = single("2h", "report");
+    configure(&fixture, &fixture.health("2h", "report").replace("200ms", "1h"));
+    let commit = fixture.push(1);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    wait("the first check", || {
+        fixture.verdict("one", &commit)["watch"]["is_counting"] == true
+    });
+
+    // Another watcher records healthy checks, by a clock that is years behind.
+    for count in 2..=4 {
+        let mut ledger = fixture.json("one", "/treekeeper/promotion");
+        let verdict = &mut ledger["verdicts"][0];
+        verdict["watch"]["checked_at"] = format!("2001-01-0{count}T00:00:00Z").into();
+        verdict["checks"][0]["count"] = count.into();
+        let session = &fixture.clusters["one"].session;
+        session.set("/treekeeper/promotion", ledger.to_string().as_bytes());
+        wait("the daemon's reading", || {
+            state(&address)["verdict"]["checks"][0]["count"].as_u64() >= Some(count)
+        });
+    }
+
+    fixture.run("sync --wait --wait-timeout 1s").expect(8);
+    let verdict = fixture.verdict("one", &commit);
+    assert_eq!(verdict["state"], "watching");
+    assert!(verdict["healthy_ms"].as_u64() < Some(600_000), "{verdict}");
+}
+
+#[test]
+fn forced_sync_without_the_health_check_clears_no_failure() {
+    let (fixture, _) = passed("report");
+    let bad = fixture.push(0);
+    fixture.run("sync --wait").expect(9);
+
+    configure(&fixture, "");
+    fixture.run("sync --force");
+    assert_eq!(fixture.verdict("one", &bad)["state"], "failed");
+}

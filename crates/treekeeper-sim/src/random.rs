@@ -27,6 +27,13 @@ impl Random {
         }
     }
 
+    /// Returns a second source of the same seed, for the clocks of machines: recorded seeds keep their other draws.
+    pub fn for_clocks(&self) -> Random {
+        let mut source = ChaCha8Rng::from_seed(self.source.get_seed());
+        source.set_stream(1);
+        Random { source, ..*self }
+    }
+
     /// Returns how many bytes a long text has in this run; most runs have no long texts.
     ///
     /// Long texts make plans several times larger than a transaction may be.

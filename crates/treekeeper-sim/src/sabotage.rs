@@ -8,7 +8,6 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use memkeeper::database::Write;
-use treekeeper_core::promotion::LEDGER_PATH;
 use treekeeper_model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
 use treekeeper_model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
 use treekeeper_sync::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
@@ -280,8 +279,14 @@ impl Tampering {
                 }
                 ZkReply::Found(found)
             }
-            (Some(Bug::StagesBypassed), ZkReply::Found(found)) if ask.subject().1 == LEDGER_PATH => {
-                ZkReply::Found(found.into_iter().map(|found| hidden(found, "stage")).collect())
+            (Some(Bug::StagesBypassed), ZkReply::Found(found)) => ZkReply::Found(
+                found
+                    .into_iter()
+                    .map(|found| hidden(without_safeguards(found), "stage"))
+                    .collect(),
+            ),
+            (Some(Bug::SafeguardsUnread), ZkReply::Found(found)) => {
+                ZkReply::Found(found.into_iter().map(without_safeguards).collect())
             }
             (Some(Bug::UnreadableIsEmpty), ZkReply::Found(found)) => {
                 let emptied = |found| match found {
@@ -366,6 +371,13 @@ pub fn hidden(found: Found, key: &str) -> Found {
             replaced(&data, &format!("\"{key}\":"), "\"hidden\":").into(),
             stat,
         ),
+        found => found,
+    }
+}
+
+fn without_safeguards(found: Found) -> Found {
+    match found {
+        Found::Data(data, _) if data.starts_with(br#"{"safeguards":"#) => Found::Absent,
         found => found,
     }
 }

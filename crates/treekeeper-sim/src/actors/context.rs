@@ -1,4 +1,4 @@
-//! The machine configuration of every simulated treekeeper.
+//! The machine configurations of the simulated treekeepers.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -7,14 +7,68 @@ use std::time::Duration;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::acl_rules::{AclMode, AclPolicy};
 use treekeeper_model::protect::Glob;
+use treekeeper_model::safeguards::{Safeguard, Safeguards};
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_sync::gate::HostRules;
+use treekeeper_sync::gate::{Expected, HostRules};
 use treekeeper_sync::operation::{BackupRules, Context, FollowUpRules, Hook};
 use treekeeper_sync::plan::{BatchLimits, DeleteBudget};
 
-use super::Scene;
+use super::{Scene, Setting};
 use crate::commit::READERS;
 use crate::sabotage::Bug;
+
+/// The configuration of the machine that runs an operation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Configuration {
+    /// It has all settings of the scene.
+    #[default]
+    Full,
+    /// It has no `[health]`, `[solr]`, `[hosts]`, `[acl]`, stage or command.
+    OnlyUrl,
+}
+
+/// Returns the safeguards of the full configuration.
+pub fn safeguards(setting: &Setting, has_probe: bool) -> Safeguards {
+    let mut list = Vec::new();
+    if has_probe {
+        list.push(Safeguard::Health { has_check: true });
+    }
+    if setting.reloads {
+        list.push(Safeguard::Solr);
+        list.push(Safeguard::AfterSync {
+            paths: reload().globs(),
+            is_required: true,
+        });
+    }
+    if setting.hosts.expected != Expected::Live {
+        let key = "gate".to_owned();
+        list.push(Safeguard::Hosts { key });
+    }
+    if setting.data.has_acl_rules {
+        list.push(Safeguard::Acl { enforces: true });
+    }
+
+    list.sort();
+    Safeguards {
+        list,
+        actor: "daemon".to_owned(),
+        ..Safeguards::default()
+    }
+}
+
+/// Returns the context of one operation on a machine with this configuration.
+pub(super) fn context_of(scene: &Rc<Scene>, configuration: Configuration) -> Context {
+    let full = context(scene);
+    match configuration {
+        Configuration::Full => full,
+        Configuration::OnlyUrl => Context {
+            follow_ups: FollowUpRules::default(),
+            acl: Arc::default(),
+            hosts: HostRules::default(),
+            ..full
+        },
+    }
+}
 
 /// Returns the identity and limits of one operation.
 pub(super) fn context(scene: &Rc<Scene>) -> Context {

@@ -27,6 +27,7 @@ use treekeeper_sync::gate::HostRules;
 
 pub use agent::agent;
 pub use author::author;
+pub use context::{Configuration, safeguards};
 pub use editor::{chronicler, editor, unprotect};
 pub use fighter::fighter;
 pub use host::host;

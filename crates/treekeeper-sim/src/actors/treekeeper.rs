@@ -19,7 +19,7 @@ use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mod
 use treekeeper_sync::plan::{DriftFingerprint, Trim};
 
 use super::Scene;
-use super::context::context;
+use super::context::{Configuration, context, context_of};
 use super::saved::{Saved, save};
 use crate::checker::{self, DaemonId, Permit};
 use crate::driver::{Drive, Driven, run};
@@ -62,6 +62,9 @@ pub struct Ask {
     pub held: Vec<ZnodePath>,
     /// The id of the queued action that it carries out.
     pub action: Option<String>,
+    pub configuration: Configuration,
+    /// Whether the cluster's own machines have a stage or a safeguard that this one lacks.
+    pub is_unguarded: bool,
 }
 
 /// The deployed commit, to look at it again.
@@ -255,6 +258,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         only: None,
         keeps: ask.on_drift == OnDrift::Keep,
         follows: ask.follows,
+        is_unguarded: ask.is_unguarded,
         held: ask.held.iter().map(ToString::to_string).collect(),
         heals: ask.daemon.filter(|_| ask.again.is_some()),
     };
@@ -268,7 +272,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         },
     };
     let number = scene.world.with_checker(|checker| checker.begin(permit));
-    let mut context = context(scene);
+    let mut context = context_of(scene, ask.configuration);
     if let Some(action) = &ask.action {
         context.sync_id = format!("{action}-{}", context.sync_id);
     }

@@ -1,4 +1,4 @@
-//! Checks a fleet against P1 to P14 of docs/internals/testing.md.
+//! Checks a fleet against P1 to P15 of docs/internals/testing.md.
 //!
 //! It judges by what is in the znodes and for how long. No verdict of the product permits anything here: one
 //! that has failed only demands a notification.
@@ -381,6 +381,12 @@ impl Promotion {
             self.note_solr_file(cluster, mirror, transaction);
         }
         self.judge_replicas(cluster, mirror)?;
+        if let Some(Who::Treekeeper(operation)) = who {
+            let permit = &checker.records[operation.0].permit;
+            if permit.is_unguarded && !permit.is_rollback {
+                judge_unguarded(cluster, transaction)?;
+            }
+        }
         for path in transaction.changes.iter().map(path_of) {
             match (path, who) {
                 (PAUSES, _) if checker.has_damaged_pauses() => drop(self.damaged.insert(cluster, now)),
@@ -428,6 +434,18 @@ impl Promotion {
         }
         Ok(())
     }
+}
+
+/// P15: a machine that lacks the cluster's stage or a safeguard deploys only by a rollback.
+fn judge_unguarded(cluster: usize, transaction: &Transaction) -> Judged {
+    let is_deployed = transaction.changes.iter().any(|change| path_of(change) == STATE);
+    if is_deployed {
+        return Err((
+            "P15",
+            format!("a machine with only the URL syncs cluster {cluster}"),
+        ));
+    }
+    Ok(())
 }
 
 impl Checker {

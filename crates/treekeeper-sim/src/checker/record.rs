@@ -37,6 +37,8 @@ pub struct Permit {
     pub only: Option<BTreeSet<String>>,
     /// It deploys the newest commit of the branch, whatever it was asked for before.
     pub follows: bool,
+    /// Its machine lacks the cluster's stage or a safeguard, so it may only roll back.
+    pub is_unguarded: bool,
     /// It writes only what its commit has changed.
     pub keeps: bool,
     /// The subtrees whose drift it leaves alone.

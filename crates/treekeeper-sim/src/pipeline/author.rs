@@ -39,6 +39,14 @@ pub(super) fn push_good(scene: &Scene) -> Rc<Commit> {
     push_files(scene, "pushed", changed(scene).0)
 }
 
+/// Pushes a good commit that changes Solr's file.
+pub(super) fn push_for_solr(scene: &Scene) -> Rc<Commit> {
+    let (mut files, _) = changed(scene);
+    let value = scene.world.draw(|random| good(random, &scene.setting));
+    files[0].nodes.insert(SOLR_FILE.to_owned(), value);
+    push_files(scene, "pushed", files)
+}
+
 /// Pushes a good commit that needs several transactions.
 pub(super) fn push_large(scene: &Scene) {
     let (mut files, _) = changed(scene);

@@ -1,6 +1,7 @@
 //! A seed about promotion: clusters in stages, with two replicas, agents, ACL rules, reloads, restarts and outages.
 
 mod author;
+mod colleague;
 mod episodes;
 mod incident;
 mod on_call;
@@ -92,6 +93,7 @@ pub fn play_on_call(mut random: Random, mut setting: Setting, tracing: Tracing) 
     for cluster in &mut fleet.clusters {
         let rules = &mut cluster.rules;
         rules.hosts = cluster.scene.setting.hosts.clone();
+        rules.safeguards = actors::safeguards(&cluster.scene.setting, has_health);
         if !has_health {
             // Stages and reloads have verdicts even without a health check.
             rules.has_probe = false;
@@ -226,6 +228,7 @@ fn cluster_settings(scene: Rc<Scene>, cluster: usize, stage: &Stage) -> ClusterS
             timeout: Some(stage.timeout),
         }),
         has_probe: true,
+        safeguards: actors::safeguards(&scene.setting, true),
         has_steps: scene.setting.reloads,
         on_refusal: (world.below(2) == 0).then_some(on_failure),
         is_in_stage: true,

@@ -11,11 +11,12 @@ use treekeeper_sync::action::{
 use treekeeper_sync::intervention::Command;
 
 use super::author::PATHS;
+use super::colleague;
 use super::incident::{self, change_ledger};
 use crate::actors::{self, Fleet, Plain, Service, backups};
 use crate::checker::Who;
 use crate::commit::root_of;
-use crate::process::{Clock, Token};
+use crate::process::Clock;
 use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, SECOND};
 
@@ -26,6 +27,7 @@ pub(super) async fn operate(fleet: Rc<Fleet>) {
         world
             .sleep(world.between(20 * MILLISECOND, 500 * MILLISECOND))
             .await;
+        world.change_machine();
         world.crashable(Box::pin(act(&fleet))).await;
     }
 }
@@ -51,7 +53,8 @@ async fn act(fleet: &Rc<Fleet>) {
             .await,
         ),
         6..=8 => approve(fleet).await,
-        9 => drop(plain_sync(fleet, cluster).await),
+        9 if world.below(4) == 0 => drop(colleague::roll_back(fleet, cluster).await),
+        9 => drop(colleague::sync(fleet, cluster).await),
         10 => drop(submit(fleet, cluster, sync(fleet, false)).await),
         11 if world.below(2) == 0 => drop(submit(fleet, cluster, Action::Heal(HealBody::default())).await),
         13 if world.below(3) == 0 => drop(incident::stop_stage(fleet, world.below(2) == 0).await),
@@ -145,25 +148,6 @@ pub(super) async fn approve(fleet: &Rc<Fleet>) {
     {
         change_ledger(fleet, cluster, |ledger, _| ledger.approve(approval.clone())).await;
     }
-}
-
-/// Runs `sync` with a configuration that knows nothing of stages.
-async fn plain_sync(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
-    let service = Service::of_command(fleet, cluster);
-    let mut connection = service.connect().await.ok()?;
-    let mut run = Run {
-        connection: &mut connection,
-        updates: &(),
-        cancel: &Token::default(),
-    };
-    let synced = deploy::sync(&service, &SyncRequest::default(), &Trigger::Command, &mut run).await;
-    connection.close().await;
-    synced.ok().map(|_| {
-        fleet.clusters[cluster]
-            .scene
-            .world
-            .count("promotion: plain syncs")
-    })
 }
 
 /// Returns a sync of the stage's commit, or sometimes of the newest one.

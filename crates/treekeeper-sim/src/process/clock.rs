@@ -9,13 +9,15 @@ use std::time::Duration;
 use treekeeper_core::controller::Runtime;
 use treekeeper_sync::operation::Timestamp;
 
-use crate::time::{DAEMON_SPEED, Micros};
+use crate::time::{DAEMON_SECOND, DAEMON_SPEED, Micros};
 use crate::world::World;
 
 /// The runtime of one process.
 #[derive(Clone)]
 pub struct Clock {
     world: World,
+    /// The time that the machine's clock showed when the run began.
+    origin: Timestamp,
     /// The moment at which a bug has stopped it.
     pub stopped_at: Rc<Cell<Option<Micros>>>,
 }
@@ -33,12 +35,18 @@ struct Flag {
 }
 
 impl Clock {
-    /// Returns the runtime of a process of this world.
+    /// Returns the runtime of a process on the machine of the current task.
     pub fn of(world: &World) -> Clock {
         Clock {
             world: world.clone(),
+            origin: world.clock_origin(),
             stopped_at: Rc::default(),
         }
+    }
+
+    /// Returns the moment of the world at which this clock showed a time, to the second.
+    pub fn moment_of(&self, time: Timestamp) -> Micros {
+        time.duration_since(self.origin).as_secs().unsigned_abs() * DAEMON_SECOND
     }
 
     /// Returns how long a span of this clock is in the world.
@@ -72,7 +80,7 @@ impl Runtime for Clock {
     }
 
     fn time(&self) -> Timestamp {
-        Timestamp::UNIX_EPOCH + self.now()
+        self.origin + self.now()
     }
 
     async fn sleep(&self, span: Duration) {

@@ -27,6 +27,8 @@ pub(super) struct Life {
     /// It dies at its next gap.
     pub is_crashed: bool,
     pub is_over: bool,
+    /// How far the clock of its machine is ahead of the servers' clock.
+    pub skew_seconds: i64,
 }
 
 /// Drives a world to its end.
@@ -129,7 +131,9 @@ impl World {
     pub fn spawn(&self, name: &str, future: impl Future<Output = ()> + 'static) -> TaskId {
         self.with(|inner| {
             let id = TaskId(inner.tasks.len());
+            let skew_seconds = inner.draw_skew();
             inner.tasks.push(Life {
+                skew_seconds,
                 name: name.to_owned(),
                 ..Life::default()
             });

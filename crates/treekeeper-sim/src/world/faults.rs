@@ -98,9 +98,9 @@ impl World {
         });
     }
 
-    /// Returns the seconds since 1970 that operations see.
+    /// Returns the seconds since 1970 that operations see on the machine of the current task.
     pub fn wall_clock(&self) -> i64 {
-        self.with(|inner| inner.clock() / 1_000 + inner.clock_offset)
+        self.with(|inner| inner.clock() / 1_000 + inner.clock_offset + inner.skew_seconds())
     }
 }
 

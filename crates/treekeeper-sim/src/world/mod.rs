@@ -4,6 +4,7 @@
 //! run. The server's clock is virtual time; the clock of operations jumps.
 
 mod answering;
+mod clocks;
 mod executor;
 mod faults;
 mod network;
@@ -64,6 +65,8 @@ enum Due {
 /// What a handle refers to.
 pub struct Inner {
     random: Random,
+    /// Draws the clocks of machines.
+    clocks: Random,
     now: Micros,
     sequence: u64,
     queue: BTreeMap<(Micros, u64), Due>,
@@ -134,6 +137,7 @@ impl World {
     pub fn new(random: Random, checker: Checker, tracing: Tracing) -> World {
         let world = World(
             Rc::new(RefCell::new(Inner {
+                clocks: random.for_clocks(),
                 random,
                 now: 0,
                 sequence: 0,

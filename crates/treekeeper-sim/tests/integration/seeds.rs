@@ -1,5 +1,5 @@
 //! Seeds of the simulator, none of which may show a violation of I1 to I14, of S1 to S10 of daemons, of A1 to A5 of agents,
-//! or of P1 to P14 of promotion.
+//! or of P1 to P15 of promotion.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 
@@ -10,7 +10,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 3_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 75] = [
+const FLOORS: [(&str, u64); 77] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -73,7 +73,9 @@ const FLOORS: [(&str, u64); 75] = [
     ("promotion: retried", 3),
     ("promotion: stages stopped without one cluster", 3),
     ("promotion: stages resumed", 3),
-    ("promotion: plain syncs", 30),
+    ("only the URL: syncs refused", 30),
+    ("only the URL: rollbacks", 2),
+    ("only the URL: rollbacks that left steps owed", 1),
     ("promotion: reloads", 100),
     ("promotion: configurations reloaded", 10),
     ("promotion: ACLs checked", 50),
@@ -152,6 +154,13 @@ fn following_the_suggested_next_step_is_safe_and_terminates() {
     ] {
         assert!(played.counts.get(&format!("on call: {what}")) >= 10, "{what}");
     }
+    for (what, floor) in [
+        ("only the URL: syncs refused", 10),
+        ("only the URL: rollbacks", 10),
+        ("on call: reloads after a rollback with only the URL", 3),
+    ] {
+        assert!(played.counts.get(what) >= floor, "{what}");
+    }
 }
 
 #[test]
@@ -160,7 +169,7 @@ fn next_steps_hold_for_regression_seeds() {
         is_on_call: true,
         ..Options::default()
     };
-    for seed in [336, 1_025, 1_274] {
+    for seed in [269, 336, 1_025, 1_274] {
         let played = treekeeper_sim::run(seed, &options);
         assert_eq!(played.err().map(|violation| violation.to_string()), None);
     }

@@ -49,6 +49,8 @@ pub struct Daemons {
     pub end: Token,
     /// The promoter of the replica that started last, which shows an operator the fleet.
     pub promoter: RefCell<Option<Arc<Promoter>>>,
+    /// The clock of that replica.
+    pub clock: RefCell<Option<Clock>>,
     /// The last status that a leader has published, by cluster.
     pub statuses: RefCell<BTreeMap<usize, ClusterStatus>>,
     /// The last state of each cluster, if the only replica keeps its directory across restarts.
@@ -79,6 +81,7 @@ pub async fn replica(fleet: Rc<Fleet>, number: u64) {
     let (world, daemons) = (&scene.world, &scene.daemons);
     while !daemons.end.is_cancelled() {
         world.count("daemon: started");
+        world.change_machine();
         let mut kills = daemons.kills.subscribe();
         let killed = async {
             loop {
@@ -107,6 +110,7 @@ async fn live(fleet: &Rc<Fleet>) {
     let source = (!fleet.stages.is_empty()).then(|| Arc::new(Source::new(Duration::from_secs(60))));
     promoter.configure(Arc::clone(&fleet.stages), fleet.members());
     scene.daemons.promoter.replace(Some(Arc::clone(&promoter)));
+    scene.daemons.clock.replace(Some(clock.clone()));
     let start = |(index, cluster): (usize, &ClusterSettings)| {
         let membership = cluster.rules.stage.as_ref().map(|stage| Membership {
             name: stage.cluster.clone(),

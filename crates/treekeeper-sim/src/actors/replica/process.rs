@@ -26,7 +26,7 @@ use crate::checker::{Checker, DaemonId, Published, Standing};
 use crate::driver::Connection;
 use crate::process::{Clock, Session};
 use crate::sabotage::Bug;
-use crate::time::{DAEMON_SECOND, MILLISECOND, Micros};
+use crate::time::MILLISECOND;
 use crate::world::World;
 
 /// The daemon of one cluster in one life of a replica; clones share it.
@@ -207,7 +207,7 @@ impl daemon::Process for Process {
                 .poll
                 .as_ref()
                 .is_some_and(|poll| poll.codes.contains(&Code::LOCK_HELD)),
-            drift_at: drift_at.map(|at| at.as_second() as Micros * DAEMON_SECOND),
+            drift_at: drift_at.map(|at| clock.moment_of(at)),
         };
         world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", status.sentence()));
         world.with_checker(|checker| checker.published(*id, published));

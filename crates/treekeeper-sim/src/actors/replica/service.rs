@@ -31,6 +31,7 @@ use treekeeper_sync::solr;
 use super::super::operator::act;
 use super::super::treekeeper::{Again, Ask, access, begin_edit, drive, sync};
 use super::{ClusterSettings, Fleet, Scene, backups};
+use crate::actors::Configuration;
 use crate::checker::{self, DaemonId, Who};
 use crate::driver::{Connection, run_on};
 use crate::git;
@@ -48,6 +49,7 @@ pub struct Service {
     cluster: usize,
     clock: Clock,
     rules: ServiceRules,
+    configuration: Configuration,
     daemon: Option<DaemonId>,
     membership: Option<Membership>,
     /// The id of the queued action that it carries out.
@@ -78,6 +80,7 @@ impl Service {
                 lock: rules.lock,
                 ..ServiceRules::default()
             },
+            configuration: Configuration::OnlyUrl,
             daemon: None,
             membership: None,
             action: None,
@@ -102,6 +105,7 @@ impl Service {
             });
         Service {
             rules: rules.clone(),
+            configuration: Configuration::Full,
             membership,
             ..Service::of_command(fleet, cluster)
         }
@@ -116,6 +120,7 @@ impl Service {
         Service {
             clock,
             rules: fleet.clusters[cluster].rules.clone(),
+            configuration: Configuration::Full,
             daemon: Some(daemon),
             membership,
             ..Service::of_command(fleet, cluster)
@@ -130,9 +135,24 @@ impl Service {
         self.scene().setting.bug == Some(bug)
     }
 
+    fn drift_policy(&self) -> OnDrift {
+        match self.configuration {
+            Configuration::Full => self.fleet.clusters[self.cluster].on_drift,
+            Configuration::OnlyUrl => OnDrift::Keep,
+        }
+    }
+
+    /// Returns whether the cluster's daemon has a stage or a safeguard that this service lacks.
+    pub fn is_unguarded(&self) -> bool {
+        let rules = &self.fleet.clusters[self.cluster].rules;
+        self.configuration == Configuration::OnlyUrl
+            && (rules.is_in_stage || !rules.safeguards.list.is_empty())
+    }
+
     async fn open(&self, scene: &Rc<Scene>) -> Result<Connection, Problem> {
         let mut access = access(scene, Who::OtherClient, !scene.is_calm.get());
-        if self.daemon.is_some() && self.has_bug(Bug::StagesBypassed) {
+        if self.daemon.is_some() && (self.has_bug(Bug::StagesBypassed) || self.has_bug(Bug::SafeguardsUnread))
+        {
             access.tampering = Tampering::default();
         }
         Ok(Connection::open(&access).await?)
@@ -173,7 +193,7 @@ impl Service {
                 named: clearance.revision.clone().or(self.failed.take()),
                 follows: clearance.revision.is_none(),
                 overrides: clearance.overrides.clone(),
-                on_drift: self.fleet.clusters[self.cluster].on_drift,
+                on_drift: self.drift_policy(),
                 admission: clearance.gates.clone(),
                 held: clearance.held.paths.clone(),
                 lock_wait: Clock::in_world(request.lock_wait_min),
@@ -183,7 +203,12 @@ impl Service {
         if self.has_bug(Bug::PauseUnchecked) {
             ask.admission.automatic = None;
         }
+        if self.has_bug(Bug::ReloadNotLeft) {
+            ask.admission.lacking.clear();
+        }
         Ask {
+            configuration: self.configuration,
+            is_unguarded: self.is_unguarded(),
             daemon: self.daemon,
             action: self.action.clone(),
             is_faulty: !self.scene().is_calm.get(),
@@ -244,7 +269,7 @@ impl controller::Service for Service {
     }
 
     fn on_drift(&self, _: OnDrift) -> OnDrift {
-        self.fleet.clusters[self.cluster].on_drift
+        self.drift_policy()
     }
 
     fn with_cache(self) -> Service {

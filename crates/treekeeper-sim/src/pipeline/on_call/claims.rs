@@ -1,4 +1,5 @@
-//! The events after which the story knows the truth of a verdict, a warning or a manual edit (N13 to N15).
+//! The events after which the story knows the truth of a verdict, a warning, a manual edit or a colleague's command
+//! (N13 to N15, N18).
 
 use memkeeper::database::CreateMode;
 use treekeeper_core::admission::{SyncRequest, Trigger};
@@ -6,13 +7,13 @@ use treekeeper_core::controller::{Connection as _, Run, Service as _, deploy};
 use treekeeper_core::status::Kind;
 use treekeeper_model::OnDrift;
 use treekeeper_sync::action::{Action, Overrides, RollbackBody};
-use treekeeper_sync::operation::{Mode, Receipt};
+use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 
 use super::events::HOSTS;
 use super::operator::OnCall;
 use crate::actors::{Hardware, Plain, Service};
-use crate::checker::Who;
-use crate::pipeline::{author, operator};
+use crate::checker::{Checker, Who};
+use crate::pipeline::{author, colleague, operator};
 use crate::planted::Harm;
 use crate::process::Token;
 use crate::time::SECOND;
@@ -98,6 +99,45 @@ impl OnCall {
             if !plan.warnings.iter().any(|warning| warning.contains("/app/")) {
                 self.blame("N15", cluster, "the plan brings a change back without a warning");
             }
+        }
+    }
+
+    /// P15: a colleague with only the URL syncs a new commit before the daemon has seen it.
+    pub(super) async fn sync_with_only_the_url(&mut self, cluster: usize) {
+        let scene = self.scene(cluster);
+        author::push_good(&scene);
+        scene.world.change_machine();
+        colleague::sync(&self.fleet, cluster).await;
+    }
+
+    /// N18, P12: a colleague with only the URL can roll back, and the daemon then reloads Solr.
+    pub(super) async fn roll_back_with_only_the_url(&mut self, cluster: usize) {
+        let scene = self.scene(cluster);
+        self.follow_to_the_end().await;
+        let commit = author::push_for_solr(&scene);
+        self.follow_to_the_end().await;
+        let is_deployed = scene
+            .world
+            .with_checker(|checker| checker.is_at(&commit.revision));
+        if !is_deployed || scene.world.with(|inner| inner.rates.git) > 0 {
+            return;
+        }
+
+        self.proven.remove(&cluster);
+        scene.world.change_machine();
+        let outcome = colleague::roll_back(&self.fleet, cluster)
+            .await
+            .map(|it| it.outcome);
+        if !matches!(outcome, Some(Outcome::Applied)) {
+            return self.blame("N18", cluster, &format!("the rollback ends with {outcome:?}"));
+        }
+
+        self.settle().await;
+        if scene.setting.reloads {
+            scene
+                .world
+                .count("on call: reloads after a rollback with only the URL");
+            scene.world.with_checker(Checker::judge_reloads);
         }
     }
 

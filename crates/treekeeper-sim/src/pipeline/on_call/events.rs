@@ -54,11 +54,13 @@ impl OnCall {
             }
             6 => self.run(cluster, Action::Stop).await,
             7 => self.run(cluster, self.pause_of_syncs()).await,
+            8 if scene.world.below(2) == 0 => self.roll_back_with_only_the_url(cluster).await,
             8 => {
                 self.proven.remove(&cluster);
                 let rollback = RollbackBody::new("1".to_owned(), Default::default());
                 self.run(cluster, Action::Rollback(rollback)).await;
             }
+            9 if scene.world.below(2) == 0 => self.sync_with_only_the_url(cluster).await,
             9 => self.run(cluster, Action::Sync(Default::default())).await,
             10 => scene.world.with(|inner| inner.rates.git = 1_000),
             11 => self.interrupt_sync(cluster).await,

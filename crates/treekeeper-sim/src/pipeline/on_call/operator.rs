@@ -210,7 +210,8 @@ impl OnCall {
             .enumerate()
             .map(|(cluster, member)| (member.name.clone(), self.status(cluster)))
             .collect();
-        let report = FleetReport::of(&facts, &statuses, Clock::of(&scene.world).time());
+        let now = scene.daemons.clock.borrow().as_ref()?.time();
+        let report = FleetReport::of(&facts, &statuses, now);
         let mut rows = report.stages.iter().flat_map(|stage| &stage.clusters);
         let differing = rows.find(|row| {
             let status = &statuses[&row.name];
@@ -225,6 +226,7 @@ impl OnCall {
     /// Runs an action as the API would.
     pub(super) async fn run(&self, cluster: usize, action: Action) {
         let scene = self.scene(cluster);
+        scene.world.change_machine();
         match action {
             Action::Stop => {
                 drop(actors::act(&scene, Who::Operator, Command::Stop { reason: None }, false).await)
@@ -294,7 +296,12 @@ impl OnCall {
 
     /// Syncs with `--allow-rewind` as the manual says, whatever the screen offers.
     pub(super) async fn accept_force_push(&mut self, cluster: usize) {
+        // During a pause, only a sync that names its commit runs.
+        let status = self.status(cluster);
+        let is_paused = status.has(Kind::SyncsPaused) || status.has(Kind::HostsPaused);
+        let named = if is_paused { status.target() } else { None };
         let accept = SyncBody {
+            revision: named.map(ToString::to_string),
             overrides: Overrides::from_iter([Override::AllowRewind]),
             ..SyncBody::default()
         };

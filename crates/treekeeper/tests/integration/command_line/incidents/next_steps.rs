@@ -188,7 +188,11 @@ fn plan_and_status_offer_the_same_sync_with_the_same_consequences() {
 
     for command in ["plan", "status --fetch -v"] {
         let screen = fixture.both(&fixture.run(command));
-        assert_eq!(offered(&screen, "sync"), ["sync", "--revision", &next[..12]], "{screen}");
+        assert_eq!(
+            offered(&screen, "sync"),
+            ["sync", "--revision", &next[..12]],
+            "{screen}"
+        );
         assert!(
             screen.contains("which ends the pause of host deploys"),
             "{screen}"

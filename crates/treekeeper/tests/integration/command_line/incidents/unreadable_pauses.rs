@@ -44,7 +44,11 @@ fn sync_keeps_drift_and_warns_when_pauses_or_heals_are_unreadable() {
     for (why, cause) in faults {
         let fixture = with_hotfix();
         cause(&fixture);
-        for (command, n) in [(&["plan"][..], 1), (&["sync", "--revision", "main"], 2), (&["rollback", "1"], 1)] {
+        for (command, n) in [
+            (&["plan"][..], 1),
+            (&["sync", "--revision", "main"], 2),
+            (&["rollback", "1"], 1),
+        ] {
             let said = fixture.both(&fixture.treekeeper.run(command).expect(0));
             assert!(said.contains(&format!("{KEPT}: {why}")), "{said}");
             assert_eq!(fixture.session().json("/a")["n"], 99, "{said}");
@@ -52,7 +56,11 @@ fn sync_keeps_drift_and_warns_when_pauses_or_heals_are_unreadable() {
         }
         assert!(fixture.both(&fixture.treekeeper.run(&["diff"])).contains("99"));
         fixture.treekeeper.run(&["unpin"]).expect(0);
-        assert!(!fixture.said(&["sync", "--repair", "--revision", "main"]).contains(KEPT));
+        assert!(
+            !fixture
+                .said(&["sync", "--repair", "--revision", "main"])
+                .contains(KEPT)
+        );
         assert_eq!(fixture.session().json("/a")["n"], 1);
     }
 }

@@ -49,6 +49,7 @@ fn demo_output_matches_snapshot() {
        + /shop
        + /shop/database
        + /shop/preview
+       note: every sync of this cluster now needs these safeguards: canary in [hosts]
        Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction (branch main, "The shop").
        $ treekeeper tree /shop
        /shop : web shop

@@ -122,7 +122,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1023  acl-lockout       an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable    anyone could read decrypted data (exit code 3)
     TK1025  failed-commit     the commit failed in this cluster before (exit code 3)
-    TK1026  promotion         the stage may not deploy this commit yet (exit code 3)
+    TK1026  promotion         a stage or a recorded safeguard holds this commit (exit code 3)
     TK1028  conflict          the sync would undo another client's write (exit code 3)
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index      a schema change would break a Solr index (exit code 3)
@@ -130,6 +130,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1033  solr-buffer       a file is too large for a Solr node (exit code 3)
     TK1034  skipped-file      a deployed file is skipped now (exit code 3)
     TK1035  unloadable        Solr could not load a configset (exit code 3)
+    TK1037  restored          ZooKeeper was restored from an older copy (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

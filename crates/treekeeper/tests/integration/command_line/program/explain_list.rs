@@ -92,7 +92,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1023  acl-lockout              an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable           anyone could read decrypted data (exit code 3)
     TK1025  failed-commit            the commit failed in this cluster before (exit code 3)
-    TK1026  promotion                the stage may not deploy this commit yet (exit code 3)
+    TK1026  promotion                a stage or a recorded safeguard holds this commit (exit code 3)
     TK1027  deployment-failed        a reload, a health check or a host failed (exit code 9)
     TK1028  conflict                 the sync would undo another client's write (exit code 3)
     TK1029  reload-owed              a reload or a required command has no verdict (exit code 8)
@@ -102,6 +102,8 @@ fn explain_without_arguments_lists_all_codes() {
     TK1033  solr-buffer              a file is too large for a Solr node (exit code 3)
     TK1034  skipped-file             a deployed file is skipped now (exit code 3)
     TK1035  unloadable               Solr could not load a configset (exit code 3)
+    TK1036  paused                   a pause holds this sync (exit code 10)
+    TK1037  restored                 ZooKeeper was restored from an older copy (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout

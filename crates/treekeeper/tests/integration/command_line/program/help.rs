@@ -99,8 +99,8 @@ fn sync_help_matches_snapshot() {
               from the status
 
           --outside-stages
-              Deploy even if the configuration does not define the cluster's stage; with --adopt, remove
-              the cluster from the stage
+              Deploy even if the configuration lacks the stage or a safeguard that the cluster has
+              recorded; with --adopt, remove those from the record
 
           --remove-configset <NAME>
               Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection
@@ -144,14 +144,16 @@ fn sync_help_matches_snapshot() {
           --wait
               Wait until the hosts have converged and the health period is over; exit with 9 if the
               deployment fails, 4 if the hosts do not converge in time, and 5 if the cluster is stopped
+              [default with [health] and no daemon]
 
           --wait-timeout <DURATION>
-              How long to wait [default: the health period plus 15m, or 1h with --server]
+              How long to wait; implies --wait [default: the health period plus 15m, or 1h with
+              --server]
+
+          --no-wait
+              Do not wait for the health check; with --server, return once the sync is queued
 
     Server:
-          --no-wait
-              With --server: return once the action is queued, instead of waiting for its outcome
-
           --server <URL>
               Send the request to `treekeeper serve` at this URL; requires a token, but no access to
               ZooKeeper or git
@@ -182,8 +184,8 @@ fn help_options_lists_the_global_options() {
               Cluster to use, if the configuration or the daemon has several
 
       -u, --url <GIT_URL>
-              Git repository: an ssh or https URL, or a local path [default: the current clone; only for
-              reading if it has a remote]
+              Git repository: an ssh or https URL, or a local path [default: the current clone, or its
+              remote]
 
           --branch <NAME>
               Branch to deploy [default: the remote's HEAD]

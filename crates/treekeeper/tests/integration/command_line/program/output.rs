@@ -178,6 +178,7 @@ fn verbose_logs_decisions_and_double_verbose_traces_requests() {
     INFO Version mismatch detected, resyncing
     DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
+    DEBUG reading the pauses
     DEBUG sending 1 change in one atomic transaction
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").

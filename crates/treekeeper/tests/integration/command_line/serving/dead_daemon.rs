@@ -58,7 +58,7 @@ fn status_names_the_commit_that_a_restarted_daemon_would_deploy() {
     assert_snapshot!(Vec::from_iter(rows).join("\n"), @r#"
     daemon    no daemon is running with access to the cluster, so automatic deployments, health checks and rollbacks are suspended; start the daemon, or run `treekeeper serve --retire --config HOME/treekeeper.toml` if the daemon was removed permanently
     next      start the daemon, whose next sync deploys the newest commit, currently <next short> "Edit"
-    next      or deploy the newest commit: `treekeeper sync --wait --config HOME/treekeeper.toml`
+    next      or deploy the newest commit: `treekeeper sync --config HOME/treekeeper.toml`
     "#);
 }
 

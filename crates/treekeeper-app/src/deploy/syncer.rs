@@ -82,5 +82,9 @@ impl Syncer {
                 .warnings
                 .extend(memory.note_generation(generation, origin));
         }
+        // A restore that loses only this write must be noticed too.
+        if let (Some(memory), Some(written)) = (&self.memory, receipt.written_generation) {
+            memory.note_generation(written, GenerationOrigin::Current);
+        }
     }
 }

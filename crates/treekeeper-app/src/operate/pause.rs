@@ -3,7 +3,7 @@
 pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::pauses::{Pauses, RESUMED};
+use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
 use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed, utc};
 use treekeeper_sync::operation::Timestamp;
@@ -81,6 +81,11 @@ fn ended(end: &Pause, before: &Pauses, after: &Pauses, now: Timestamp) -> String
     let result = match (same, wider, narrower) {
         (Some(same), ..) => format!("Another pause still applies. {}", same.reported()),
         (_, Some(wider), _) => format!("A wider pause still applies. {}", wider.reported()),
+        _ if gone.is_empty() && end.hold == (Hold::Sync { until: RESUMED }) => {
+            "Automatic syncs were not paused. If a restore of ZooKeeper has held a sync, it no longer \
+             does."
+                .to_owned()
+        }
         _ if gone.is_empty() => "Nothing changed: there is no such pause.".to_owned(),
         (None, None, 0) => end.reported_at(now),
         (None, None, count) => format!(

@@ -37,6 +37,7 @@ pub async fn send(
     match answer {
         CommitAnswer::Applied { zxid } => {
             run.receipt.zxid = zxid;
+            run.receipt.written_generation = commitment.generation();
             Ok(())
         }
         CommitAnswer::Unknown(_) => Err(Setback::ReplyLost),

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::acl::Acl;
+use treekeeper_model::cluster::{ClusterState, STATE_PATH};
 use treekeeper_model::{DataVersion, ZnodePath};
 
 use crate::plan::acls::SetAcl;
@@ -70,6 +71,19 @@ impl Op {
 }
 
 impl Commitment {
+    /// Returns the generation of the last state that the transactions write, if they write one.
+    pub(in crate::operation) fn generation(&self) -> Option<u64> {
+        let ops = self
+            .transactions
+            .iter()
+            .flat_map(|it| it.head.iter().chain(&it.tail));
+        let data = ops.rev().find_map(|op| match op {
+            Op::Create(path, data) | Op::Set(path, data, _) if path.as_str() == STATE_PATH => Some(data),
+            _ => None,
+        })?;
+        Some(serde_json::from_slice::<ClusterState>(data).ok()?.generation)
+    }
+
     /// Returns transactions of `plan`, each with a check of every candidate of the lock put before it: the fence.
     ///
     /// `in_flight_max` of them may be in flight at once, after the first.

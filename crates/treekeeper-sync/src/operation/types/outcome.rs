@@ -156,6 +156,8 @@ pub struct Receipt {
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.
     pub generation: Option<u64>,
+    /// The generation of the state that the operation has written.
+    pub written_generation: Option<u64>,
     /// Whether health verdicts apply to the cluster.
     pub has_verdicts: bool,
     /// Whether the command must go on to watch the deployment, because no daemon does.

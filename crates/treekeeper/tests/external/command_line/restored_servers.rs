@@ -420,3 +420,16 @@ fn named_commit_rollback_or_resume_accepts_a_restore_on_any_machine() {
         }
     }
 }
+
+#[test]
+fn restore_that_loses_only_the_rollback_is_noticed() {
+    let mut cluster = BackedUp::new();
+    cluster.fixture.push(2);
+    cluster.run(&["sync"]);
+    cluster.copy = cluster.server.back_up();
+    cluster.run(&["rollback 1"]);
+    cluster.restore();
+
+    cluster.fixture.push(3);
+    assert!(cluster.fixture.refusal(&["sync"], 3).contains("TK1037"));
+}

@@ -112,6 +112,8 @@ pub enum LiftBlocker {
     Restored,
     /// The cluster has recorded safeguards that the configuration lacks, and whether a daemon serves it.
     Safeguards { has_daemon: bool },
+    /// The same, if the daemon's own configuration lacks them.
+    DaemonSafeguards,
     /// The pauses of this other cluster may contain a stop, and cannot be read.
     UnreadStops(String),
     /// An ACL rule names a principal that the machine does not know.

@@ -33,15 +33,16 @@ pub(super) fn check(
     }
 
     let write = check_stage(request, trigger, evidence, gates)?;
-    if is_exempt(request) || rules.is_of_worktree {
+    // A status is about the cluster, so it is the same on every machine.
+    if is_exempt(request) || rules.is_of_worktree || matches!(trigger, Trigger::Status(_)) {
         return Ok(write);
     }
 
     if let Some(fault) = records.safeguards.fault() {
-        gates.unguarded = Some(unreadable(fault, "may have safeguards", lift(records))?);
+        gates.unguarded = Some(unreadable(fault, "may have safeguards", lift(trigger, records))?);
     } else if let Some(why) = records.why_unguarded(rules) {
         let of_stage = gates.unguarded.take().map(|(why, _)| format!("{why}; "));
-        gates.unguarded = Some((of_stage.unwrap_or_default() + &why, lift(records)));
+        gates.unguarded = Some((of_stage.unwrap_or_default() + &why, lift(trigger, records)));
     }
     Ok(write)
 }
@@ -133,7 +134,10 @@ fn unreadable(fault: &RecordFault, doubt: &str, lift: LiftBlocker) -> Result<(St
     Ok((format!("the cluster {doubt}: {fault}"), lift))
 }
 
-fn lift(records: &Records) -> LiftBlocker {
+fn lift(trigger: &Trigger, records: &Records) -> LiftBlocker {
+    if trigger.is_served() {
+        return LiftBlocker::DaemonSafeguards;
+    }
     LiftBlocker::Safeguards {
         has_daemon: records.daemon != DaemonPresence::None,
     }

@@ -96,7 +96,7 @@ fn is_accepted(request: &SyncRequest, trigger: &Trigger, receipt: &Receipt) -> b
             LiftBlocker::OtherRepository
                 | LiftBlocker::Takeover
                 | LiftBlocker::OutsideStages
-                | LiftBlocker::Safeguards { .. }
+                | LiftBlocker::DaemonSafeguards
         )
     };
     let has_met_gates = receipt.outcome.is_success() || matches!(receipt.outcome, Outcome::Refused(_));

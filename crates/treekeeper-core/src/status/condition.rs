@@ -127,6 +127,8 @@ pub enum Condition {
     FailedInStage(RetryScope),
     /// No daemon is known to run. Only a command reports this.
     NoDaemon(NoDaemon),
+    /// This machine lacks the settings with which the cluster is synced and watched. Only a command reports this.
+    Unconfigured,
     /// The next commit brings back nothing that was rolled back.
     Reverted,
     /// A sync or another client holds the cluster lock.
@@ -174,8 +176,6 @@ pub struct BrokenHosts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoDaemon {
     pub presence: DaemonPresence,
-    /// See [`StatusInputs::is_unconfigured`](super::StatusInputs::is_unconfigured).
-    pub is_unconfigured: bool,
     /// The cluster's commit.
     pub commit: Option<Revision>,
 }
@@ -304,6 +304,7 @@ impl Condition {
             Self::FailedInStage(scope) => phrase!("{} was also rejected in other clusters", scope.commit),
             Self::NoDaemon(daemon) => daemon.presence.message().into(),
             Self::Reverted => "the next commit does not reintroduce any change that was rolled back".into(),
+            Self::Unconfigured => "this machine lacks the cluster's safeguards".into(),
             Self::Locked => "the cluster lock is held".into(),
             Self::Standby => "another replica is the leader".into(),
         }

@@ -49,6 +49,9 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
     if let Some(failure) = &known.git_failure {
         all.push(Condition::GitDown(failure.clone()));
     }
+    if known.is_unconfigured {
+        all.push(Condition::Unconfigured);
+    }
     if known.is_standby {
         all.push(Condition::Standby);
     }
@@ -71,7 +74,6 @@ fn missing_daemon(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Co
     }
     Some(Condition::NoDaemon(NoDaemon {
         presence,
-        is_unconfigured: known.is_unconfigured,
         commit: reading.cluster().current(),
     }))
 }

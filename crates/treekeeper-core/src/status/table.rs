@@ -73,6 +73,7 @@ fn meaning(kind: Kind) -> Meaning {
         HostsAtFault    => (None,                  None,                 W::Ok,          None),
         FailedInStage   => (None,                  None,                 W::Ok,          None),
         NoDaemon        => (None,                  None,                 W::Ok,          None),
+        Unconfigured    => (None,                  None,                 W::Ok,          None),
         Reverted        => (None,                  None,                 W::Ok,          None),
         Locked          => (None,                  None,                 W::Ok,          None),
         Standby         => (None,                  None,                 W::Ok,          Some((C::Standby, X::Done))),

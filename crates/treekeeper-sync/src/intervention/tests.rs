@@ -347,7 +347,7 @@ fn resume_and_pause_are_refused_in_invalid_states() {
     read Versions
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
     ");
-    assert_snapshot!(conversation(Command::Pause { reason: None }, &[Cluster::at("false").answer()]), @"
+    assert_snapshot!(conversation(Command::Pause { reason: None }, &[Cluster::without_state("false").answer()]), @"
     read Versions
     paused
     ");

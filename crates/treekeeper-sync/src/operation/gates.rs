@@ -129,7 +129,8 @@ impl Deployment<'_> {
                 why: why.into(),
                 lift,
             });
-        blockers.splice(..0, withheld.into_iter().chain(unguarded).map(Blocker::Withheld));
+        blockers.splice(..0, withheld.map(Blocker::Withheld));
+        blockers.extend(unguarded.map(Blocker::Withheld));
         if let Some(automatic) = &self.options.admission.automatic
             && let Some(pauses) = &self.options.admission.pauses
         {

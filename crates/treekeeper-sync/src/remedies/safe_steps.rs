@@ -96,6 +96,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups".into()
         }
         LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
+        LiftBlocker::DaemonSafeguards => {
+            "add these settings to the daemon's configuration, and reload it".into()
+        }
         LiftBlocker::Safeguards { has_daemon } => safeguards(*has_daemon, command).into(),
         LiftBlocker::UnreadStops(cluster) => format!(
             "in {cluster}, grant read permission on {PAUSES_PATH}; if that znode is damaged, delete it and \
@@ -247,10 +250,6 @@ fn after_restore(command: Command) -> Vec<Step> {
 
 fn safeguards(has_daemon: bool, command: Command) -> &'static str {
     match command {
-        Command::Serve => {
-            "add these settings to the daemon's configuration and reload it, or drop them with `treekeeper \
-             sync --server URL --outside-stages --adopt`"
-        }
         Command::Apply => "apply the plan on a machine that has these settings",
         _ if has_daemon => {
             "sync through the daemon with `--server URL`, or on a machine that has these settings"

@@ -121,7 +121,9 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         | Lift::FailedCommit => vec![Override::Force],
         Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
         Lift::Takeover | Lift::OtherRepository | Lift::Identities => vec![Override::Adopt],
-        Lift::OutsideStages | Lift::Safeguards { .. } => vec![Override::OutsideStages],
+        Lift::OutsideStages | Lift::Safeguards { .. } | Lift::DaemonSafeguards => {
+            vec![Override::OutsideStages]
+        }
         Lift::Backup => vec![Override::NoBackup],
         Lift::DeleteBudget(planned) => vec![Override::AllowDelete(*planned)],
         Lift::FirstSync(roots) => roots.iter().cloned().map(Override::TakeOver).collect(),
@@ -149,7 +151,9 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
     match (lift, option) {
         (LiftBlocker::Turn, _) => "skips the stage's queue",
         (LiftBlocker::OutsideStages, _) => "skips the stage gates",
-        (LiftBlocker::Safeguards { .. }, _) => "skips these safeguards once (with --adopt, for good)",
+        (LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards, _) => {
+            "skips these safeguards once (with --adopt, for good)"
+        }
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
         (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
         (LiftBlocker::Canaries, _) => {

@@ -97,7 +97,13 @@ impl WaitArgs {
     ) -> Result<Exit, Problem> {
         let needs_watch = performed.receipt().is_some_and(|receipt| receipt.needs_watch);
         if self.no_wait || !(needs_watch || self.is_requested()) {
-            return print_performed(global, performed, JsonReceipt::Print);
+            let exit = print_performed(global, performed, JsonReceipt::Print)?;
+            if needs_watch && exit == Exit::Done && !global.quiet {
+                say::lines(&[Line::Note(
+                    "The commit has no verdict until a sync or a daemon watches it.".into(),
+                )]);
+            }
+            return Ok(exit);
         }
 
         let synced = performed

@@ -10,7 +10,7 @@ use crate::report::line::{Line, Word};
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`";
 const LEFT_HINT: &str = "this configuration lacks the settings for that; the daemon does it, or the next \
-                         `treekeeper sync` on a configured machine";
+                         sync on a configured machine";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
 pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {

@@ -23,11 +23,26 @@ pub(super) fn continuation(daemon: &NoDaemon, text: &str) -> Option<Step> {
         return None;
     }
     let commit = daemon.commit.as_ref()?;
-    if daemon.is_unconfigured {
-        let text = format!("sync on a machine that has the cluster's settings, to {text}");
-        return Some(Step::new(StepKind::Decide, text).of(commit));
-    }
     Some(SyncCommand::new(Deployer::Sync, commit, Overrides::default()).step(StepKind::Act, text))
+}
+
+/// Moves a sync that this machine could not run to one that can.
+pub(super) fn delegate(step: &mut Step, has_daemon: bool) {
+    if !matches!(step.run(), Some(Action::Sync(sync)) if !sync.overrides.outside_stages) {
+        return;
+    }
+    let place = if has_daemon {
+        "with `--server` or on a configured machine"
+    } else {
+        "on a configured machine"
+    };
+    step.text = match step.text.strip_prefix("or ") {
+        Some(text) => format!("or, {place}, {text}"),
+        None => format!("{place}, {}", step.text),
+    };
+    if step.kind == StepKind::Act {
+        step.kind = StepKind::Decide;
+    }
 }
 
 /// Puts the start of a dead daemon in the place of its work.

@@ -132,6 +132,14 @@ impl Situation<'_> {
             by_kind[drift..=commit].rotate_left(1);
         }
 
+        // The application runs the files from before a rollback or a restore until someone runs their steps.
+        if self.has(Kind::NoDaemon)
+            && self.failed.is_none()
+            && let Some(owed) = by_kind.iter().position(|(kind, _)| *kind == Kind::Reloading)
+        {
+            by_kind[..=owed].rotate_right(1);
+        }
+
         // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
         let has_urgent_step =
             (self.failed.is_some() && !self.has(Kind::HostsHolding)) || self.has(Kind::Unreachable);
@@ -155,6 +163,12 @@ impl Situation<'_> {
             }
             if let Some(daemon) = self.missing_daemon() {
                 daemon::adapt(steps, daemon, self.conditions);
+            }
+            if self.has(Kind::Unconfigured) {
+                let has_daemon = self.missing_daemon().is_none();
+                steps
+                    .iter_mut()
+                    .for_each(|step| daemon::delegate(step, has_daemon));
             }
         }
         by_kind
@@ -254,6 +268,7 @@ impl Situation<'_> {
             | Is::HostsAtFault
             | Is::FailedInStage(_)
             | Is::NoDaemon(_)
+            | Is::Unconfigured
             | Is::Reverted
             | Is::NeverSynced
             | Is::NoRepository

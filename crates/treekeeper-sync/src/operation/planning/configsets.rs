@@ -89,6 +89,10 @@ pub async fn check(
         }
     };
     run.receipt.reloads.clone_from(&effect.needed);
+    // A reload that is left to another machine must not be promised.
+    for reload in &mut run.receipt.reloads {
+        reload.automatic &= operation.may_reload();
+    }
     for warning in effect.warnings.drain(..) {
         run.receipt.warn_once(warning);
     }

@@ -55,9 +55,7 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
         );
     }
     if version == ClusterVersion::Paused {
-        return "Paused: hosts will not deploy, and the next sync does not \
-             wait for them."
-            .into();
+        return "Paused: hosts will not deploy.".into();
     }
     if let Some(why) = cluster.host_fault_summary() {
         return phrase!("Convergence is unknown: {}.", why);

@@ -39,7 +39,7 @@ fn synced(period: &str) -> (Fixture, String) {
     let fixture = Fixture::builder().clusters(&["dev-1"]).build();
     fixture.configure_clusters(&(fixture.health(period, "report") + "[[stage]]\nname = 'dev'\n"));
     let commit = fixture.push(1);
-    fixture.run("sync").expect(0);
+    fixture.run("sync --no-wait").expect(0);
     fixture.clusters["dev-1"]
         .session
         .create("/treekeeper/roster", b"");

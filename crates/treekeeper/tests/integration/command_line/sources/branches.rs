@@ -195,7 +195,7 @@ fn legacy_mirror_for_url_dot_is_migrated_with_its_records() {
     std::fs::write(old.with_extension("git.seen"), seen.to_string()).unwrap();
 
     for (earlier, fixture) in fixtures.iter().enumerate() {
-        let warnings = run(fixture, &["sync"]).expect(0).stderr;
+        let warnings = run(fixture, &["sync"]).expect(3).stderr;
         assert!(warnings.contains("was at generation 9"), "{warnings}");
         let entries = std::fs::read_dir(&mirrors).unwrap().flatten();
         assert_eq!(

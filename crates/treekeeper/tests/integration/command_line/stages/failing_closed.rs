@@ -41,7 +41,7 @@ fn unreachable_cluster_without_a_verdict_keeps_its_turn_after_a_restart() {
     fixture.kill_daemon();
     fixture.clusters.get_mut("prod-1").expect("a cluster").connect = "127.0.0.1:1".to_owned();
     fixture.configure_clusters(&format!(
-        "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"
+        "limits.connect_timeout = '2s'\nhealth = {{ run = ['true'], period = '0s' }}\n{ONE_BY_ONE}timeout = '1s'\n"
     ));
     wait("the stage's timeout", || {
         let refused = fixture.run("sync --cluster prod-2").expect(3).stderr;
@@ -241,7 +241,12 @@ fn sync_outside_stages_requires_a_flag_and_is_recorded() {
     wait("the end of the stage", || {
         fixture.json("prod-1", "/treekeeper/promotion")["stage"].is_null()
     });
-    cron.run(&["sync"]).expect(0);
+    // The health check is a safeguard of its own.
+    let refused = cron.run(&["sync"]).expect(3).stderr;
+    assert!(
+        refused.contains("[health]") && !refused.contains("belongs to stage"),
+        "{refused}"
+    );
 }
 
 #[test]

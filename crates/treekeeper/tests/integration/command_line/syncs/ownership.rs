@@ -144,7 +144,7 @@ fn merging_an_unrelated_history_keeps_the_repository_identity() {
 
 /// Restoring ZooKeeper from a backup brings back a state that was true once.
 #[test]
-fn rewound_cluster_state_produces_a_warning_until_the_next_sync() {
+fn rewound_cluster_state_is_reported_until_a_sync_names_its_commit() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let backup = fixture.session().get("/treekeeper/state");
     for number in 2..4 {
@@ -158,8 +158,9 @@ fn rewound_cluster_state_produces_a_warning_until_the_next_sync() {
         said.lines().filter(|line| line.contains("rewound")).count()
     };
     assert_eq!(warnings(&["status"]), 1);
-    assert_eq!(warnings(&["plan"]), 1);
-    assert_eq!(warnings(&["sync"]), 1, "which repairs it");
+    assert!(fixture.said(&["plan"]).contains("TK1037"));
+    fixture.refusal(&["sync"], 3);
+    assert_eq!(warnings(&["sync", "--revision", "main"]), 1, "which repairs it");
     assert_eq!(warnings(&["sync"]), 0);
 }
 

@@ -33,7 +33,7 @@ fn znodes_protected_by_the_configuration_are_not_deleted() {
     Plan for commit <less short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
-    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override the protection)
+    hint: remove the glob from `protect` in [delete] of the machine configuration, and from the cluster's safeguards with `--outside-stages --adopt` (`--allow-delete` does not override the protection)
     "#);
     let dry = fixture
         .treekeeper

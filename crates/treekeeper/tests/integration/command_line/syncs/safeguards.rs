@@ -224,6 +224,13 @@ fn rollback_and_restore_leave_their_commands_to_the_next_configured_sync() {
         );
         assert_ne!(fixture.session().json("/app")["workers"], 2);
 
+        let status = laptop.stdout(&["status"]);
+        let first = status.lines().find(|row| row.starts_with("next")).unwrap();
+        assert!(
+            first.contains("on a configured machine, finish the reload"),
+            "{status}"
+        );
+
         fixture.run("sync");
         assert_eq!(runs(), 4, "{command}, required: {required}");
         assert!(!fixture.printed(&["status"]).contains("owed"));
@@ -264,4 +271,14 @@ fn damaged_record_blocks_a_sync_but_no_stop_or_rollback() {
     assert!(said.contains("safeguards are unknown"), "{said}");
     fixture.run("stop").expect(0);
     assert_eq!(fixture.session().text(RECORD), "{");
+}
+
+#[test]
+fn status_has_the_same_state_on_a_machine_without_the_safeguards() {
+    let fixture = guarded(VETO);
+    fixture.push(2);
+
+    let status = fixture.other_machine().stdout(&["status", "--fetch"]);
+    assert!(status.contains("state     pending"), "{status}");
+    assert!(status.contains("on a configured machine, deploy"), "{status}");
 }

@@ -26,6 +26,7 @@ use crate::zk;
 
 /// The name of the commit that is checked out.
 const HEAD: &str = "HEAD";
+const PUSH_FIRST: &str = "push it first: a clone deploys only pushed commits";
 /// How many remotes are fetched in search of the deployed commit.
 const REMOTES_MAX: usize = 8;
 
@@ -314,7 +315,21 @@ pub async fn decide(
             return Ok(repository.used(access, &mirrors));
         }
     }
-    Ok(unusable(&reasons.join("; ")))
+
+    // The remote of a new repository is empty until the first push.
+    let reason = reasons.join("; ");
+    if access == Access::Deploy
+        && cluster.is_new()
+        && let [remote] = &candidates.remotes[..]
+        && let Some(head) = candidates.clone.commit(HEAD)
+        && !candidates.clone.has_pushed(&head, remote)
+    {
+        return Err(
+            Problem::usage(format!("commit {head:.12} is not pushed: {}", printable(&reason)))
+                .with_hint(PUSH_FIRST),
+        );
+    }
+    Ok(unusable(&reason))
 }
 
 /// Returns whether a sync in the clone at `top` needs no URL. The clone need not have a commit yet.
@@ -585,9 +600,7 @@ impl CloneRepository {
                 .as_ref()
                 .map_or("the cluster's repository", |remote| &remote.name);
             let message = format!("commit {commit:.12} is not pushed to {}", printable(place));
-            return Err(
-                Problem::usage(message).with_hint("push it first: a clone deploys only pushed commits")
-            );
+            return Err(Problem::usage(message).with_hint(PUSH_FIRST));
         }
         Ok(if named == HEAD {
             commit.to_string()

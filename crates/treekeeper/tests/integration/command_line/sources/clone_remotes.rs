@@ -343,3 +343,13 @@ fn init_pushes_to_the_recorded_remote() {
     treekeeper sync
     ");
 }
+
+#[test]
+fn new_cluster_is_not_deployed_from_a_clone_that_has_pushed_nothing() {
+    let team = Team(Laptop::of(Fixture::new()));
+    let said = team.run(
+        "git init -q --bare -b main team.git; git init -q -b main ann
+         cd ann; git remote add origin ~/team.git; edit 2; tk sync",
+    );
+    assert!(said.contains("push it first"), "{said}");
+}

@@ -33,7 +33,7 @@ const RESTORED_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 pub enum Hold<End = Timestamp> {
-    /// Host deploys, until the next sync.
+    /// Host deploys, until they are resumed.
     Hosts,
     /// Self-healing of this znode and its descendants, or of all znodes.
     Heal { path: Option<ZnodePath>, until: End },
@@ -81,7 +81,7 @@ impl<End> Hold<End> {
 }
 
 impl Hold {
-    /// Returns when the pause expires; a pause of the hosts lasts until the next sync instead.
+    /// Returns when the pause expires; a pause of the hosts does not.
     pub fn until(&self) -> Option<Timestamp> {
         match self {
             Hold::Hosts => None,
@@ -202,7 +202,7 @@ impl Pause {
         match self.hold.until() {
             Some(until) if until == UNTIL_RESUMED => "further notice".into(),
             Some(until) => phrase!("{}", until),
-            None => "the next sync".into(),
+            None => "further notice".into(),
         }
     }
 

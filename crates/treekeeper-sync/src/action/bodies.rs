@@ -160,7 +160,7 @@ struct PauseFields {
     #[schemars(with = "Option<PathText>")]
     path: Option<ZnodePath>,
     /// When the pause ends: a time, or a duration such as `30m`. `0s` ends the pauses of all authors, and a time in
-    /// the past only your own. Hosts hold until the next sync.
+    /// the past only your own. A pause of the hosts does not expire.
     until: Option<String>,
 }
 
@@ -212,7 +212,7 @@ impl TryFrom<PauseFields> for PauseBody {
             Paused::Heal => Hold::Heal { path, until: end? },
             _ if path.is_some() => return Err("`path` applies only to a pause of `heal`"),
             Paused::Hosts if until.is_some() => {
-                return Err("a pause of the hosts lasts until the next sync: omit `until`");
+                return Err("a pause of the hosts does not expire: omit `until`");
             }
             Paused::Hosts => Hold::Hosts,
             Paused::Sync => Hold::Sync { until: end? },

@@ -453,7 +453,7 @@ pub(super) fn body_of(form: &str) -> Result<Map<String, Value>, Problem> {
                 None
             }
             "allow_reindex" => body.insert(name, value.split('/').collect()),
-            // A pause of the hosts lasts until the next sync.
+            // A pause of the hosts does not expire.
             "until" | "path" if is_of_hosts => None,
             "until" => body.insert(name, until(&value)?.to_string().into()),
             _ => body.insert(name, value.into()),

@@ -1,4 +1,4 @@
-//! `pause`: suspends host deploys until the next sync, or automatic syncs or self-healing until a given time.
+//! `pause`: suspends host deploys, or automatic syncs or self-healing until a given time.
 
 use clap::Args;
 use treekeeper_app::Problem;
@@ -67,7 +67,7 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         (Some(until), None, true) => Hold::Sync { until },
         (Some(_), None, false) => {
             return Err(Problem::usage("--until requires --sync or --heal")
-                .with_hint("add --sync or --heal; host deploys always remain paused until the next sync"));
+                .with_hint("add --sync or --heal; a pause of host deploys does not expire"));
         }
     };
     options.clusters.run(

@@ -212,6 +212,6 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
     assert!(!fixture.printed(&["status"]).contains("daemons"));
     assert_snapshot!(fixture.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal
-    hint: add --sync or --heal; host deploys always remain paused until the next sync
+    hint: add --sync or --heal; a pause of host deploys does not expire
     ");
 }

@@ -121,7 +121,7 @@ fn inspecting(inspect: &Inspect) -> Phrase {
             "run `treekeeper status` when ZooKeeper is reachable again; a sync applies any \
              missing changes"
         }
-        Inspect::Difference => "`treekeeper plan` shows the differences, and a sync repairs them",
+        Inspect::Difference => "`treekeeper plan` shows the differences and how to repair them",
         Inspect::Servers => "`treekeeper doctor` checks the server",
         Inspect::NewestCommit => {
             "nothing is left to do; `treekeeper plan` shows what the newest commit would change"

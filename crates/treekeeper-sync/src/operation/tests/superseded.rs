@@ -62,12 +62,12 @@ fn outcome_is_unknown_when_the_state_znode_was_recreated() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
     unknown: the cluster lock was lost, and /treekeeper/state no longer records what was written
-    hint: `treekeeper plan` shows the differences, and a sync repairs them
+    hint: `treekeeper plan` shows the differences and how to repair them
     ");
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer records what was written
-    hint: `treekeeper plan` shows the differences, and a sync repairs them
+    hint: `treekeeper plan` shows the differences and how to repair them
     ");
 }
 
@@ -81,7 +81,7 @@ fn outcome_is_unknown_when_another_sync_wrote_a_recreated_state() {
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer records what was written
-    hint: `treekeeper plan` shows the differences, and a sync repairs them
+    hint: `treekeeper plan` shows the differences and how to repair them
     ");
 }
 
@@ -105,6 +105,6 @@ fn outcome_is_unknown_after_more_than_eight_later_syncs() {
     insta::assert_snapshot!(reported(9), @"
     read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer records what was written
-    hint: `treekeeper plan` shows the differences, and a sync repairs them
+    hint: `treekeeper plan` shows the differences and how to repair them
     ");
 }

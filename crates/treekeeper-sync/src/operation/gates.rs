@@ -1,5 +1,6 @@
 //! Step 4: the gates that need no tree. A plan only reports their blockers.
 
+use jiff::SignedDuration;
 use treekeeper_model::cluster::{ROSTER_PATH, RosterEntry};
 use treekeeper_model::{Intent, ZnodePath, utc};
 
@@ -9,6 +10,9 @@ use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
 use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
 use crate::plan::TreeDigest;
+
+/// How long a command relies on the pauses that it read when it started.
+const PAUSES_AGE_MAX: SignedDuration = SignedDuration::from_secs(2);
 
 /// Reads the hosts, and runs the gates of a sync.
 pub async fn check_hosts(
@@ -80,6 +84,15 @@ pub async fn check_pauses(
     let Some(deployment) = subject.deployment(reading) else {
         return Ok(());
     };
+
+    // The gates have seen a command's pauses. Unless it may have waited since, it saves the round trip.
+    let context = &reading.operation.context;
+    let may_have_waited = !context.lock_wait.is_zero()
+        || !context.before_sync.is_empty()
+        || run.shell.now().duration_since(automatic.since).abs() > PAUSES_AGE_MAX;
+    if reading.operation.options.admission.pauses.is_some() && !may_have_waited {
+        return Ok(());
+    }
 
     let pauses = run.shell.read_pauses().await?;
     let commit = deployment.versions.deployed_revision();

@@ -296,17 +296,8 @@ fn example(name: &str) -> String {
     entry.samples[0].text.clone()
 }
 
-#[test]
-fn catalog_examples_match_the_actual_refusal_messages() {
-    let blockers = [
-        Blocker::Drift(vec![
-            ZnodePath::parse("/configs/books/managed-schema.xml").unwrap(),
-        ]),
-        Blocker::Conflict(treekeeper_sync::gate::Conflicts {
-            paths: vec![ZnodePath::parse("/configs/books/managed-schema.xml").unwrap()],
-            has_deployed: true,
-            sides: Vec::new(),
-        }),
+fn solr_blockers() -> [Blocker; 3] {
+    [
         Blocker::ConfigsetInUse(treekeeper_sync::solr::BrokenConfigset {
             configset: ZnodePath::fixed("/configs/shop"),
             loses: treekeeper_sync::solr::EssentialFile::Config,
@@ -330,6 +321,20 @@ fn catalog_examples_match_the_actual_refusal_messages() {
             message: "price: pint -> plong. products holds this field, so Solr would refuse new documents \
                       and fail queries on it."
                 .to_owned(),
+        }),
+    ]
+}
+
+#[test]
+fn catalog_examples_match_the_actual_refusal_messages() {
+    let blockers = [
+        Blocker::Drift(vec![
+            ZnodePath::parse("/configs/books/managed-schema.xml").unwrap(),
+        ]),
+        Blocker::Conflict(treekeeper_sync::gate::Conflicts {
+            paths: vec![ZnodePath::parse("/configs/books/managed-schema.xml").unwrap()],
+            has_deployed: true,
+            sides: Vec::new(),
         }),
         Blocker::NoBackup {
             znodes: 3,
@@ -425,7 +430,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
             listed: Vec::new(),
         }),
     ];
-    for blocker in blockers {
+    for blocker in blockers.into_iter().chain(solr_blockers()) {
         let (name, said) = (name_of(&blocker), blocker.to_string());
         let example = example(name);
         assert!(
@@ -458,7 +463,7 @@ fn exit_code_lookup_accepts_common_spellings() {
     for wanted in ["6", "exit 6", "exit code 6"] {
         assert_eq!(number(wanted), Some(6), "{wanted}");
     }
-    for wanted in ["10", "code 6", "", "exit", "TK1006", "6 exit"] {
+    for wanted in ["11", "code 6", "", "exit", "TK1006", "6 exit"] {
         assert_eq!(number(wanted), None, "{wanted}");
     }
 }
@@ -532,7 +537,7 @@ fn code_lookup_accepts_variant_spellings_and_suggests_similar_names() {
     assert_eq!(code(""), None);
     let names = |wanted: &str| -> Vec<&str> { similar_to(wanted).iter().map(|entry| entry.name).collect() };
     assert_eq!(names("delete-bugdet"), ["delete-budget"]);
-    assert_eq!(names("stoped"), ["stopped"]);
+    assert_eq!(names("stoped"), ["stopped", "restored"]);
     assert_eq!(names("repository"), ["other-repository"]);
     assert_eq!(names("converged"), ["not-converged"]);
     assert_eq!(names("xyz"), Vec::<&str>::new());

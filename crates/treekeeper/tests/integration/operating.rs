@@ -202,7 +202,7 @@ fn health_reference_examples_behave_as_documented() {
 
 #[test]
 fn safeguards_reference_example_behaves_as_documented() {
-    play(&format!("{MANUAL}/reference/safeguards.md"), &mut practice(), 3);
+    play(&format!("{MANUAL}/reference/safeguards.md"), &mut practice(), 2);
 }
 
 #[test]

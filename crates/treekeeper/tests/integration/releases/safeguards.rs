@@ -152,7 +152,7 @@ fn stored_failed_verdict_still_blocks_its_commit() {
         assert_eq!(cluster.json(3, &["sync"])["codes"][0], "TK1025");
         cluster.repository.git(&["read-tree", FIRST]);
         let next = cluster.repository.commit_index("Revert");
-        cluster.json(0, &["sync"]);
+        cluster.json(0, &["sync", "--no-wait"]);
         assert_eq!(cluster.session.json("/hosts")["version"], next);
     }
 }
@@ -389,14 +389,7 @@ fn agent_honors_a_restore_hold_from_an_earlier_release() {
 fn status_shows_hold_reasons_stored_by_earlier_releases() {
     for release in Release::with_holding_agents() {
         let cluster = Cluster::restore(&release, "reasons.json");
-        // The note of the pause names a write of `/hosts` by its time, which a copy of the znodes lacks.
-        let mut state = cluster.session.json("/treekeeper/state");
-        let written_ms = cluster.session.try_get("/hosts").unwrap().1.mtime;
-        state["carried"]["chosen"]["at_ms"] = written_ms.into();
-        state["pause"]["chosen"]["at_ms"] = written_ms.into();
-        cluster
-            .session
-            .set("/treekeeper/state", state.to_string().as_bytes());
+        cluster.attach_pause_note();
         let status = cluster.treekeeper.stdout(&["status"]);
         for reason in ["checkout errors", "kernel upgrade", "database migration"] {
             assert!(status.contains(reason), "{status}");

@@ -78,6 +78,16 @@ impl Cluster {
         }
     }
 
+    /// Makes the note of a pause apply. It names a write of `/hosts` by its time, which a copy of the znodes lacks.
+    pub(super) fn attach_pause_note(&self) {
+        let mut state = self.session.json("/treekeeper/state");
+        let written_ms = self.session.try_get("/hosts").unwrap().1.mtime;
+        state["carried"]["chosen"]["at_ms"] = written_ms.into();
+        state["pause"]["chosen"]["at_ms"] = written_ms.into();
+        self.session
+            .set("/treekeeper/state", state.to_string().as_bytes());
+    }
+
     /// Runs a command that must end with `status`, and returns its JSON.
     pub(super) fn json(&self, status: i32, arguments: &[&str]) -> Value {
         let output = self.treekeeper.run(&[arguments, &["--json"]].concat());
@@ -201,6 +211,7 @@ fn stored_pause_is_reported_and_holds_a_sync_if_it_has_a_note() {
         assert_eq!(cluster.json(0, &["status"])["paused"], true);
         // Before 0.7.0, a pause was only a version of False.
         if Release::with_holding_agents().any(|later| later.version == release.version) {
+            cluster.attach_pause_note();
             cluster.json(10, &["sync"]);
             cluster.json(0, &["resume"]);
         }

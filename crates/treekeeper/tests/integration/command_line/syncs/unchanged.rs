@@ -125,7 +125,7 @@ fn repair_of_an_unchanged_tree_does_not_bump_the_version() {
 fn sync_after_a_pause_restores_the_deployed_version() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.said(&["pause"]);
-    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--revision", "main"]).expect(0);
     assert_eq!(version(&fixture), r#"{"version":"<first>"}"#);
 }
 

@@ -180,7 +180,7 @@ fn refused_automatic_rollback_stops_the_cluster() {
 fn automatic_rollback_does_not_lift_an_operator_stop() {
     let (fixture, _) = passed("rollback");
     let bad = fixture.push(0);
-    fixture.run("sync").expect(0);
+    fixture.run("sync --no-wait").expect(0);
     fixture.run("stop --reason mine").expect(0);
     let _daemon = fixture.serve(&[]);
     wait("the response", || {
@@ -214,7 +214,7 @@ fn with_agent(health: &str) -> (Fixture, String, Foreground) {
 fn host_failure_fails_the_commit_without_a_daemon() {
     let (fixture, good, _agent) = with_agent("");
     let bad = fixture.push(0);
-    fixture.run("sync").expect(0);
+    fixture.run("sync --no-wait").expect(0);
     wait("the stop", || fixture.version_of("one").is_null());
     let status = fixture.run("status").stdout;
     assert!(status.contains("cause     host web-1 reports"), "{status}");
@@ -336,7 +336,7 @@ fn commit_does_not_pass_while_a_deploying_host_is_missing() {
         });
         fixture.treekeeper.file("crash", "");
         let second = fixture.push(2);
-        fixture.run("sync").expect(0);
+        fixture.run("sync --no-wait").expect(0);
         wait("the deploy", || {
             fixture.json("one", "/treekeeper/roster/web-1")["deploying"]["commit"] == second
         });
@@ -459,7 +459,7 @@ fn parent_kept_for_another_clients_child_does_not_delay_verdicts() {
 fn deleted_znode_that_is_created_again_delays_verdicts() {
     let fixture = with_group();
     fixture.push(1);
-    fixture.run("sync").expect(0);
+    fixture.run("sync --no-wait").expect(0);
     fixture.session().create("/app/db", b"");
     fixture.session().create("/app/db/password", b"theirs");
 

@@ -17,6 +17,7 @@ fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {
     assert_eq!(shop.node().requests, [""; 0]);
     assert_snapshot!(shop.said("sync", 0), @r#"
     ~ /configs/shop/solrconfig.xml
+    note: every sync of this cluster now needs these safeguards: [solr]
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Reloaded the collection shop.
     "#);
@@ -62,6 +63,7 @@ fn commit_rejected_by_solr_is_rolled_back_and_not_redeployed() {
         assert_eq!(said.contains(waiting), is_slow);
         insta::allow_duplicates! { assert_snapshot!(said.replace(waiting, ""), @r#"
         ~ /configs/shop/solrconfig.xml
+        note: every sync of this cluster now needs these safeguards: [solr]
         Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
         Reloaded the collection shop.
@@ -147,7 +149,10 @@ fn already_broken_collection_does_not_fail_the_commit_and_recovers_after_a_fix()
     shop.configure("[health]\nrun = ['false']\nfailures = 1\non_failure = 'rollback'\n");
 
     let other = shop.commit("other", &format!("{BAD}\n"));
-    assert!(shop.said("sync", 0).contains("was broken before this change"));
+    assert!(
+        shop.said("sync --no-wait", 0)
+            .contains("was broken before this change")
+    );
     assert_eq!(shop.version(), other);
     let fix = shop.commit("fix", "<fixed/>");
     shop.run("sync --wait").expect(9);

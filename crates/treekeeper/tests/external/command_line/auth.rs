@@ -242,7 +242,7 @@ fn creator_acl_restricts_new_znodes_to_the_digest_identity() {
     }
     // A client without the password is refused, with the reason.
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(run(&fixture, "", &["sync"], 1), @"
+    assert_snapshot!(run(&fixture, "", &["sync", "--outside-stages"], 1), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
@@ -255,7 +255,7 @@ fn creator_acl_restricts_new_znodes_to_the_digest_identity() {
     // The variable has the same effect as the file.
     let by_variable = Treekeeper::new(&connect, fixture.repository.path())
         .with_environment("ZK_DIGEST", &format!("keeper:{CANARY}"));
-    let file = by_variable.file("k.toml", "[auth.digest]\nenv = 'ZK_DIGEST'\n");
+    let file = by_variable.file("k.toml", "[auth]\nacl = 'creator'\ndigest.env = 'ZK_DIGEST'\n");
     let output = by_variable
         .run(&["sync", "-v", "--repair", "--config", file.to_str().unwrap()])
         .expect(0);

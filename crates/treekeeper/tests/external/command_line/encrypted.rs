@@ -304,9 +304,9 @@ fn plaintext_is_not_written_to_a_world_readable_znode() {
     let opened = SETTINGS.to_owned() + &rule("/app", "self = 'cdrwa', anyone = 'r'");
     commit_encrypted(&fixture, "one", &[("treekeeper.toml", &opened)]);
     configure_age(&fixture, "", "");
-    assert!(fixture.refused("sync", 3).contains("TK1024"));
+    assert!(fixture.refused("sync --outside-stages", 3).contains("TK1024"));
     configure_age(&fixture, "", "allow_world_readable = true\n");
-    fixture.transcript("sync", 0);
+    fixture.transcript("sync --outside-stages", 0);
 }
 
 #[test]

@@ -250,12 +250,12 @@ fn earlier_resume_from_a_fast_clock_does_not_lift_a_lost_stop() {
 #[test]
 fn restore_is_detected_even_after_a_later_sync() {
     let mut cluster = BackedUp::new();
-    cluster.fixture.push(2);
+    let new = cluster.fixture.push(2);
     cluster.run(&["sync", "stop"]);
     cluster.visit("only");
 
     cluster.restore();
-    cluster.run(&["sync"]);
+    cluster.run(&[&format!("sync --revision {new}")]);
     cluster.visit("only");
     assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
 }
@@ -362,7 +362,7 @@ fn agent_reverts_to_the_restored_version_only_when_it_is_named_explicitly() {
     };
 
     for release in ["resume", "rollback"] {
-        cluster.run(&["sync"]);
+        cluster.run(&[&format!("sync --revision {new}")]);
         assert!(runs().contains(&new));
         cluster.restore();
         cluster.run(&["stop", "resume", "pause", "resume"]);

@@ -80,7 +80,7 @@ fn rollback_reverts_only_the_changes_of_the_commit() {
 
         commit(&fixture, &mut random, 0);
         fixture
-            .run(random.pick(&["sync", "sync --prune-roots"]))
+            .run(random.pick(&["sync --no-wait", "sync --no-wait --prune-roots"]))
             .expect(0);
         let mut shared = fixture.session().json("/pg");
         edit_shared(&mut shared);
@@ -157,7 +157,7 @@ fn directory_mount_changes_and_rollbacks_preserve_unmanaged_znodes() {
         // After the sync, the directory has exactly the znodes of its files, and those of the other client.
         let next = services(&mut random);
         commit_directory(&fixture, &next, 0);
-        fixture.run("sync").expect(0);
+        fixture.run("sync --no-wait").expect(0);
         let mut expected = BTreeSet::from(FOREIGN.map(str::to_owned));
         for (name, (key, _)) in &next {
             let file = name.rsplit('/').next().unwrap();

@@ -84,7 +84,8 @@ impl Shop {
             repository,
             treekeeper,
         };
-        shop.commit_and_sync().expect(0);
+        shop.commit();
+        shop.treekeeper.run(&["sync", "--no-wait"]).expect(0);
         shop
     }
 

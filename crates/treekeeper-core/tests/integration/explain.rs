@@ -538,7 +538,7 @@ fn code_lookup_accepts_variant_spellings_and_suggests_similar_names() {
     let names = |wanted: &str| -> Vec<&str> { similar_to(wanted).iter().map(|entry| entry.name).collect() };
     assert_eq!(names("delete-bugdet"), ["delete-budget"]);
     assert_eq!(names("stoped"), ["stopped", "restored"]);
-    assert_eq!(names("repository"), ["other-repository"]);
+    assert_eq!(names("repository"), ["other-repository", "restored"]);
     assert_eq!(names("converged"), ["not-converged"]);
     assert_eq!(names("xyz"), Vec::<&str>::new());
     assert!(similar_to("TK0199").len() == 3);

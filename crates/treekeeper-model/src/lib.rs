@@ -24,8 +24,8 @@ pub use options::intent::Intent;
 pub use options::layers::Layers;
 pub use records::observed::{Observed, RecordFault};
 pub use records::{
-    audit, backup, cluster, fleet_stop, follow_up, hardening, history, lock_queue, pauses, rewind,
-    safeguards, skipped,
+    audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
+    rewind, safeguards, skipped,
 };
 pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};

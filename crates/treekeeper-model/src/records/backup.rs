@@ -40,9 +40,10 @@ pub fn pending_number(name: &str) -> Option<u64> {
     history::number(name.strip_suffix(PENDING_SUFFIX)?)
 }
 
-/// Returns whether a znode is a part of a backup, also of a cluster in a chroot below.
+/// Returns whether a znode is a part of a backup or holds a remembered ACL, also of a cluster in a chroot below.
 pub fn is_backup(path: &ZnodePath) -> bool {
-    path.as_str().contains("/treekeeper/backups/")
+    let path = path.as_str();
+    path.contains("/treekeeper/backups/") || path.contains("/treekeeper/acls/")
 }
 
 /// Returns whether a znode is a part of a backup that holds no data: an index, or one that only saves an ACL.

@@ -6,6 +6,7 @@
 use super::audit::AUDIT_PATH;
 use super::backup::{BACKUPS_PATH, PartName};
 use super::cluster::{OWN_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
+use super::deleted_acls::ACLS_PATH;
 use super::lock_queue::{AGENT_LOCKS, KAZOO_LOCK, ROLE_LOCKS, ZKTOOLS_LOCK, ZKTOOLS_ROOT};
 use crate::ZnodePath;
 use crate::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
@@ -43,7 +44,7 @@ pub enum HardeningArea {
     /// The state, in which an agent records its ALL STOP, the roster and the slots.
     Shared,
     Audit,
-    /// The backup store and its indexes.
+    /// The stores of backups and of remembered ACLs, and their indexes.
     Backups,
     /// The parts of backups that hold data and ACLs.
     Copies,
@@ -76,8 +77,8 @@ impl HardeningArea {
             PRINCIPALS_PATH => HardeningArea::Principals,
             _ if is_in(&[STATE_PATH, ROSTER_PATH, SLOTS_PATH]) => HardeningArea::Shared,
             _ if is_in(&[AUDIT_PATH]) => HardeningArea::Audit,
-            _ if is_in(&[BACKUPS_PATH]) && is_copy() => HardeningArea::Copies,
-            _ if is_in(&[BACKUPS_PATH]) => HardeningArea::Backups,
+            _ if is_in(&[BACKUPS_PATH, ACLS_PATH]) && is_copy() => HardeningArea::Copies,
+            _ if is_in(&[BACKUPS_PATH, ACLS_PATH]) => HardeningArea::Backups,
             _ if is_in(&[OWN_PATH]) => HardeningArea::Own,
             _ => return None,
         })
@@ -134,6 +135,9 @@ pub struct Inheritance<'a> {
 
 /// Returns the znode whose ACL a new znode copies in a hardened cluster, unless it copies its parent's.
 pub fn sibling_model(path: &ZnodePath, area: HardeningArea) -> Option<&'static str> {
+    if path.as_str() == ACLS_PATH {
+        return Some(BACKUPS_PATH);
+    }
     let is_first = path.names().count() == 1 || path.as_str() == STATE_PATH;
     is_first.then_some(if area.is_written_by_agents() {
         ROSTER_PATH

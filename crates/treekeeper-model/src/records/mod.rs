@@ -3,6 +3,7 @@
 pub mod audit;
 pub mod backup;
 pub mod cluster;
+pub mod deleted_acls;
 pub mod fleet_stop;
 pub mod follow_up;
 pub mod hardening;

@@ -84,7 +84,7 @@ pub enum LiftBlocker {
     Conflict(Vec<ZnodePath>),
     /// Such conflicts without a deployed commit, which `capture` needs.
     FirstConflict(Vec<ZnodePath>),
-    /// A backup that a daemon cannot make.
+    /// A backup that cannot be made.
     Backup,
     /// A configset that a Solr collection uses.
     Configset(ZnodePath),
@@ -118,6 +118,12 @@ pub enum LiftBlocker {
     UnreadStops(String),
     /// An ACL rule names a principal that the machine does not know.
     Principal,
+    /// ZooKeeper masks the digests in the ACL that a new znode would get.
+    MaskedAcl,
+    /// The earlier ACL of a new znode cannot be read.
+    ForgottenAcl,
+    /// The ACLs of deleted znodes cannot be saved.
+    AclStore,
     /// An ACL rule needs a wider scope in the machine configuration.
     AclScope,
     /// An ACL would lock us out.

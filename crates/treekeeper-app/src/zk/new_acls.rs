@@ -7,6 +7,7 @@ use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::{Acl, AclEntry, Identity};
 use treekeeper_model::backup::is_backup;
 use treekeeper_sync::operation::{Commitment, Op, Restricted};
+use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{Error, ErrorCode};
 
@@ -155,16 +156,19 @@ impl Session {
             return Ok(of_all(open.clone(), open.clone(), open));
         }
 
-        let root = self.root_acl.get_or_try_init(|| self.read_root_acl()).await?;
+        let root = &self.root_acl().await?;
+        // A masked digest would match nobody. The planner has refused or completed those of managed znodes.
+        let (visible, _) = root.unmasked(self.own_identity.as_slice());
+        let visible = if root.is_masked() { &visible } else { root };
         // We must be able to write the znodes that we create, regardless of who may write in `/`.
         let shared = if self.is_authenticated && !root.is_open() {
-            Acl([root.0.clone(), Acl::creator().0].concat())
+            Acl([visible.0.clone(), Acl::creator().0].concat())
         } else {
-            root.clone()
+            visible.clone()
         };
         if let NewAcl::Given(given) = &self.new_acl {
             // Our own znodes stay readable for every identity that can read `/`.
-            return Ok(of_all(readable(given, root), shared, given.clone()));
+            return Ok(of_all(readable(given, visible), shared, given.clone()));
         }
 
         // No ACL is configured, so each new znode inherits its parent's.
@@ -189,11 +193,23 @@ impl Session {
 
     /// Returns the ACL of a znode; `None` if it is gone, which the transaction will detect.
     async fn live_acl(&self, path: &ZnodePath) -> Result<Option<(String, Acl)>, Error> {
+        if let Some(acl) = self.early_acls.take_parent(path).and_then(FoundAcl::into_acl) {
+            return Ok(Some((path.as_str().to_owned(), acl)));
+        }
         match self.get_acl(path.as_str()).await {
             Ok((acls, _)) => Ok(Some((path.as_str().to_owned(), acls))),
             Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns the ACL of `/`. It is read once, unless it is masked: an operator may then be granting us ADMIN.
+    pub(super) async fn root_acl(&self) -> Result<Acl, Error> {
+        let acl = self.root_acl.get_or_try_init(|| self.read_root_acl()).await?;
+        if acl.is_masked() {
+            return self.read_root_acl().await;
+        }
+        Ok(acl.clone())
     }
 
     async fn read_root_acl(&self) -> Result<Acl, Error> {

@@ -9,7 +9,7 @@ use std::time::Instant;
 use futures_util::future::{join, join_all, try_join_all};
 use treekeeper_model::acl::{ALL, Acl, CREATE, Identity};
 use treekeeper_model::audit::AUDIT_PATH;
-use treekeeper_model::backup::{BACKUPS_PATH, DataPart, part_acl};
+use treekeeper_model::backup::{BACKUPS_PATH, DataPart, is_backup, part_acl};
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::hardening::{
     AGENT_DIRECTORIES, HardeningArea, Inheritance, PRINCIPALS_PATH, sibling_model,
@@ -135,8 +135,7 @@ impl Session {
         }
 
         // The many parts of a backup have one parent, so one lookup serves them all.
-        let is_part = |path: &ZnodePath| path.parent().is_some_and(|it| it.as_str() == BACKUPS_PATH);
-        let (parts, others): (Vec<_>, Vec<_>) = created.into_iter().partition(|path| is_part(path));
+        let (parts, others): (Vec<_>, Vec<_>) = created.into_iter().partition(|path| is_backup(path));
         let mut groups: Vec<_> = others.chunks(1).collect();
         if !parts.is_empty() {
             groups.push(&parts[..]);

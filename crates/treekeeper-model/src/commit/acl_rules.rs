@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::acl::{Acl, Identity};
+use crate::acl::{ALL, Acl, Identity};
 use crate::hardening::Hardening;
 use crate::protect::Glob;
 
@@ -53,23 +53,30 @@ impl AclPolicy {
         let hardened = self.hardening.iter().flat_map(|it| &it.syncers);
         self.principals.get(SELF).into_iter().flatten().chain(hardened)
     }
+
+    /// Returns an ACL with all permissions for the syncers added.
+    pub fn with_syncers(&self, acl: &Acl) -> Acl {
+        let syncers = self.syncers().map(|identity| (identity.clone(), ALL));
+        Acl::of_grants(acl.grants().chain(syncers))
+    }
 }
 
 impl AclRule {
-    /// Resolves the rule to an ACL, with `own` as the identities of `self`.
-    ///
-    /// # Errors
-    /// The first principal that the machine configuration does not define.
-    pub fn resolved(&self, policy: &AclPolicy, own: &[Identity]) -> Result<Acl, &str> {
+    /// Resolves the rule to an ACL, with `own` as the identities of `self`, and a placeholder for each principal that
+    /// the machine configuration does not define.
+    pub fn resolved(&self, policy: &AclPolicy, own: &[Identity]) -> Acl {
         let mut grants = Vec::new();
         for (name, permissions) in &self.grant {
             let identities = match name.as_str() {
                 ANYONE => vec![Identity::anyone()],
                 SELF => own.to_vec(),
-                other => policy.principals.get(other).ok_or(other)?.clone(),
+                other => match policy.principals.get(other) {
+                    Some(identities) => identities.clone(),
+                    None => vec![Identity::undefined(other)],
+                },
             };
             grants.extend(identities.into_iter().map(|identity| (identity, *permissions)));
         }
-        Ok(Acl::of_grants(grants))
+        Acl::of_grants(grants)
     }
 }

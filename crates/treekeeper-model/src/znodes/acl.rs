@@ -1,6 +1,6 @@
 //! Access control lists: their permissions, their comparison, and their display without password hashes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,8 @@ const LETTERS: [(char, i32); 5] = [
 ];
 /// The placeholder that replaces a digest's hash for clients without ADMIN.
 const MASKED_HASH: &str = ":x";
+/// The scheme of the placeholder for a principal that the machine configuration does not define.
+const UNDEFINED_SCHEME: &str = "undefined";
 
 /// The scheme and id of an ACL entry.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,6 +88,11 @@ impl Identity {
     /// Returns the `auth` identity, which the server replaces by the identities of the client that sets the ACL.
     pub fn creator() -> Identity {
         Identity::new("auth", "")
+    }
+
+    /// Returns the placeholder for an undefined principal. It matches no client, and is never written.
+    pub fn undefined(principal: &str) -> Identity {
+        Identity::new(UNDEFINED_SCHEME, principal)
     }
 
     /// Returns whether the identity requires credentials and can be named in an ACL.
@@ -206,6 +213,15 @@ impl AclEntry {
     fn is_masked(&self) -> bool {
         self.scheme == "digest" && self.id.ends_with(MASKED_HASH)
     }
+
+    fn is_undefined(&self) -> bool {
+        self.scheme == UNDEFINED_SCHEME
+    }
+
+    /// Returns whether the entry names a real identity.
+    fn is_complete(&self) -> bool {
+        !self.is_masked() && !self.is_undefined()
+    }
 }
 
 impl Acl {
@@ -217,6 +233,11 @@ impl Acl {
     /// Returns the ACL that grants all permissions to the client that sets it, and none to others.
     pub fn creator() -> Acl {
         Acl::of_grants([(Identity::creator(), ALL)])
+    }
+
+    /// Returns the placeholder for a restricted ACL that cannot be read.
+    pub fn unknown() -> Acl {
+        Acl::of_grants([(Identity::undefined("unknown"), ALL)])
     }
 
     /// Returns the ACL with one entry for each identity that is granted anything, in a fixed order.
@@ -247,6 +268,65 @@ impl Acl {
             }))
         };
         self == other || plain(self) == plain(other)
+    }
+
+    /// Returns whether this ACL is that of a rule. An undefined principal stands for any identities other than anyone
+    /// that have exactly its permissions.
+    pub fn satisfies(&self, rule: &Acl) -> bool {
+        let (undefined, defined): (Vec<_>, Vec<_>) = rule.0.iter().cloned().partition(AclEntry::is_undefined);
+        if undefined.is_empty() {
+            return self.is_same_as(rule);
+        }
+
+        let is_named = |entry: &AclEntry| {
+            entry.scheme == "world"
+                || defined
+                    .iter()
+                    .any(|it| it.identity().label() == entry.identity().label())
+        };
+        let (named, others): (Vec<_>, Vec<_>) =
+            Acl::of_grants(self.grants()).0.into_iter().partition(is_named);
+        let permissions = |entries: &[AclEntry]| BTreeSet::from_iter(entries.iter().map(|it| it.permissions));
+        permissions(&others) == permissions(&undefined) && Acl(named).is_same_as(&Acl(defined))
+    }
+
+    /// Returns the first principal that the machine configuration does not define.
+    pub fn undefined(&self) -> Option<&str> {
+        let entry = self.0.iter().find(|entry| entry.is_undefined())?;
+        Some(&entry.id)
+    }
+
+    /// Returns whether the ACL can be written: it has no masked digest and no undefined principal.
+    pub fn is_complete(&self) -> bool {
+        self.0.iter().all(AclEntry::is_complete)
+    }
+
+    /// Returns the entries that can be written.
+    pub fn writable(&self) -> Acl {
+        Acl(self
+            .0
+            .iter()
+            .filter(|entry| entry.is_complete())
+            .cloned()
+            .collect())
+    }
+
+    /// Returns the ACL as the server would store it for a client with these identities.
+    pub fn naming_creator(&self, identities: &[Identity]) -> Acl {
+        let mut grants = Vec::new();
+        for (identity, permissions) in self.grants() {
+            if identity == Identity::creator() {
+                grants.extend(identities.iter().map(|it| (it.clone(), permissions)));
+            } else {
+                grants.push((identity, permissions));
+            }
+        }
+        Acl::of_grants(grants)
+    }
+
+    /// Returns whether an anonymous client has a permission here that it lacks under `other`.
+    pub fn is_more_public_than(&self, other: &Acl) -> bool {
+        self.anonymous_permissions() & !other.anonymous_permissions() != 0
     }
 
     /// Returns the permissions of a client with these identities.

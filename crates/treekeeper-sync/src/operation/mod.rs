@@ -52,6 +52,7 @@ pub use types::failure::{Failure, FailureKind};
 pub use types::held::LockHeld;
 pub use types::hooks::{ApprovalRequest, FollowUpRules, Hook};
 pub use types::known::KnownCommits;
+pub use types::lineage::{AclLineage, LineageQuery};
 pub use types::options::{CommitChoice, Context, Edit, EditOptions, HeldDrift, Mode, Restore, SyncOptions};
 pub use types::outcome::{Event, FollowUp, FollowUpEnd, Outcome, Receipt};
 pub use types::refusal::{CheckOutcome, Refusal};
@@ -223,6 +224,12 @@ impl Operation {
     /// Returns whether the operation takes the lock, unless it ends early.
     pub fn takes_lock(&self) -> bool {
         self.options.mode == Mode::Apply
+    }
+
+    /// Returns whether a backup that cannot be made refuses the operation.
+    pub fn needs_backup(&self) -> bool {
+        let policy = &self.options.policy;
+        self.context.backup.bytes_max > 0 && !policy.overrides.no_backup && policy.intent != Intent::Rollback
     }
 
     /// Returns the znodes to put back, if this is a restore.

@@ -1,5 +1,7 @@
 //! Step 9: the release of the lock after an early end. A failure here does not change the outcome.
 
+use std::collections::BTreeMap;
+
 use treekeeper_model::ZnodePath;
 use treekeeper_model::backup::{PartName, pending_path};
 use treekeeper_model::cluster::ClusterReading;
@@ -30,7 +32,10 @@ pub async fn release(
     {
         let deletes = discard_unused_backup(&store, &reading.cluster, progress);
         if !deletes.is_empty() {
-            let _ = run.shell.commit(progress.own_transactions(&lock, deletes)).await;
+            let _ = run
+                .shell
+                .commit(progress.own_transactions(&lock, deletes, BTreeMap::new()))
+                .await;
         }
     }
     let _ = run.shell.release().await;

@@ -109,6 +109,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             .into(),
         LiftBlocker::Replaceable
         | LiftBlocker::Principal
+        | LiftBlocker::MaskedAcl
+        | LiftBlocker::ForgottenAcl
+        | LiftBlocker::AclStore
         | LiftBlocker::AclScope
         | LiftBlocker::Lockout
         | LiftBlocker::Admin
@@ -278,6 +281,17 @@ fn of_acls(lift: &LiftBlocker) -> String {
     let hint = match lift {
         LiftBlocker::Principal => {
             "correct the rule, or define the principal in [acl.principals] of the machine configuration"
+        }
+        LiftBlocker::MaskedAcl => {
+            "define those digests in [acl.principals], grant treekeeper `a` on the parent, or give the znode an \
+             [[acl.rule]]"
+        }
+        LiftBlocker::ForgottenAcl => {
+            "sync with the identity that deleted the znode, close it with an [[acl.rule]], or create it by hand \
+             with its ACL"
+        }
+        LiftBlocker::AclStore => {
+            "grant treekeeper all permissions on /treekeeper/acls, or delete that znode if it is damaged"
         }
         LiftBlocker::AclScope => {
             "correct the rule, or add the path to `scope` in [acl] of the machine configuration"

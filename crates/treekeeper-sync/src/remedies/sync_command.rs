@@ -124,7 +124,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         Lift::OutsideStages | Lift::Safeguards { .. } | Lift::DaemonSafeguards => {
             vec![Override::OutsideStages]
         }
-        Lift::Backup => vec![Override::NoBackup],
+        Lift::Backup | Lift::AclStore => vec![Override::NoBackup],
         Lift::DeleteBudget(planned) => vec![Override::AllowDelete(*planned)],
         Lift::FirstSync(roots) => roots.iter().cloned().map(Override::TakeOver).collect(),
         Lift::Conflict(paths) | Lift::FirstConflict(paths) => match deployer {

@@ -11,9 +11,9 @@ use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, counted, listed, printable};
 use treekeeper_sync::gate::{Blocker, Relation};
 use treekeeper_sync::operation::{
-    AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
-    Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Scope, ServerCheckAnswer, Shell,
-    Store, Survey, Timestamp,
+    AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
+    Evaluation, Event, Failure, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending,
+    Scope, ServerCheckAnswer, Shell, Store, Survey, Timestamp,
 };
 use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_sync::plan::{Plan, TreeDigest};
@@ -276,6 +276,14 @@ impl Shell for Driver<'_> {
             .showing("reading ACLs", Amount::Known(paths.len()));
         self.perform(step, async move |driver| {
             Ok(zk::found_acls(&driver.connection.session, &paths).await?)
+        })
+    }
+
+    fn read_lineage(&mut self, query: LineageQuery) -> Pending<'_, AclLineage> {
+        let step = Step::new("reading the ACLs around the znodes to create and to delete")
+            .showing("reading ACLs", Amount::Known(query.live.len()));
+        self.perform(step, async move |driver| {
+            Ok(zk::read_lineage(&driver.connection.session, query).await?)
         })
     }
 

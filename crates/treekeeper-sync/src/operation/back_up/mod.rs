@@ -5,9 +5,11 @@
 
 mod writes;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::backup::{self, BACKUPS_PATH};
+use treekeeper_model::deleted_acls::ACLS_PATH;
 
 use super::evaluate::Subject;
 use super::lock::Lock;
@@ -29,6 +31,7 @@ pub async fn save(
     lock: &mut Lock,
     progress: &mut Progress<'_>,
 ) -> Result<Arc<Commitment>, Setback> {
+    remember_acls(run, checked, lock, progress).await?;
     writes::prepare(run, reading, subject, progress).await?;
 
     // After a backup that is written ahead, a second round assembles the plan without it.
@@ -76,6 +79,33 @@ pub async fn save(
         progress.entry.note_reserved(&mut reading.cluster);
         progress.note_saved();
     }
+}
+
+/// Stores the ACLs of the znodes that the plan deletes. An entry does no harm while its znode exists, so nothing undoes
+/// these writes if the plan fails.
+async fn remember_acls(
+    run: &mut Run<'_>,
+    checked: &CheckedPlan,
+    lock: &mut Lock,
+    progress: &mut Progress<'_>,
+) -> Result<(), Setback> {
+    let writes = &checked.deleted_acls;
+    if writes.ops.is_empty() {
+        return Ok(());
+    }
+
+    // A plan that an ACL denies must write nothing at all.
+    check_access(run, &checked.plan, 0, progress).await?;
+    let sent = progress.own_transactions(lock, writes.ops.clone(), writes.acls.clone());
+    let CommitAnswer::Rejected { cause, .. } = send_own(run, sent, lock, progress).await? else {
+        return Ok(());
+    };
+    if cause.is_conflict() {
+        progress.count_conflict(ACLS_PATH)?;
+    } else {
+        progress.backup.acl_refusal = Some(cause.to_string());
+    }
+    Err(Setback::Replan)
 }
 
 /// Returns the plan together with its backup, if it has one, and both fit into one transaction.
@@ -141,7 +171,7 @@ async fn write_ahead(
     }
 
     progress.store_changes.is_ahead = true;
-    let sent = progress.own_transactions(lock, [entry, ops].concat());
+    let sent = progress.own_transactions(lock, [entry, ops].concat(), progress.backup.acls.clone());
     let CommitAnswer::Rejected {
         transaction, cause, ..
     } = send_own(run, Arc::clone(&sent), lock, progress).await?
@@ -163,7 +193,13 @@ async fn write_ahead(
     let mut deletes: Vec<Op> = leaves.cloned().map(Op::delete_any).collect();
     deletes.reverse();
     if !deletes.is_empty() {
-        send_own(run, progress.own_transactions(lock, deletes), lock, progress).await?;
+        send_own(
+            run,
+            progress.own_transactions(lock, deletes, BTreeMap::new()),
+            lock,
+            progress,
+        )
+        .await?;
     }
     Err(Setback::Replan)
 }

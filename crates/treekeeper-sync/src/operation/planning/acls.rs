@@ -1,6 +1,6 @@
-//! The ACLs of a sync or a restore: the reads, and the changes and refusals that follow from them.
+//! The ACLs of a sync or an edit: the reads, and the changes and refusals that follow from them.
 //!
-//! Without ACL rules, encrypted files and saved ACLs, this module makes no request.
+//! Without ACL rules, encrypted files and saved ACLs, this module only reads the ACLs around creates and deletes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -9,16 +9,21 @@ use std::sync::Arc;
 use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, SELF};
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::deleted_acls::DeletedAcl;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable, quoted};
 
+use super::deleted_acls::{AclWrites, Deletions, read_lineage, remembered};
 use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
 use crate::gate::{Blocker, Policy};
 use crate::operation::evaluate::Deployment;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{Goal, Operation, Receipt, Scope};
-use crate::plan::acls::{AclCheck, AclFault, AclMatcher, AclSelection, FoundAcl, Target};
+use crate::operation::{AclLineage, Goal, Operation, Receipt, Scope};
+use crate::plan::acls::{
+    AclCheck, AclFault, AclMatcher, AclSelection, AclVerdict, Creation, FoundAcl, Target,
+    creates_solr_security,
+};
 use crate::plan::{Change, DiffCache, Plan};
 
 /// The result of checking a plan's ACLs.
@@ -26,6 +31,7 @@ pub struct AclOutcome {
     pub blockers: Vec<Blocker>,
     /// The identities of `self`, if the commit has rules.
     pub identities: Option<Vec<String>>,
+    pub deleted: AclWrites,
 }
 
 /// The inputs and the findings of one check.
@@ -39,7 +45,13 @@ struct AclPlanner<'a> {
     cache: &'a mut Option<DiffCache>,
     session: Vec<Identity>,
     own: Vec<Identity>,
-    /// The ACL of each rule, if all of them could be resolved.
+    /// The identities that stand for this session in an ACL.
+    ours: Vec<Identity>,
+    /// The recorded identities of `self` that a new znode must keep, and that this machine lacks.
+    dropped: Vec<String>,
+    /// The earlier ACLs of the znodes that the plan creates, and of their ancestors.
+    remembered: BTreeMap<ZnodePath, DeletedAcl>,
+    /// The ACL of each rule.
     resolved: Option<Vec<Arc<Acl>>>,
     faults: Vec<AclFault>,
 }
@@ -60,9 +72,12 @@ pub async fn check(
     deployment: Option<Deployment<'_>>,
     plan: &mut Plan,
     live: &LiveTree,
+    store_refusal: Option<&str>,
 ) -> Result<AclOutcome, End> {
+    let operation = reading.operation;
+    let lineage = read_lineage(run, operation, &reading.cluster, plan).await?;
     let mut planner = AclPlanner {
-        operation: reading.operation,
+        operation,
         policy: &reading.policy,
         cluster: &reading.cluster,
         desired: deployment.map(|it| &**it.desired),
@@ -71,18 +86,14 @@ pub async fn check(
         cache: run.cache,
         session: Vec::new(),
         own: Vec::new(),
+        ours: Vec::new(),
+        dropped: Vec::new(),
+        remembered: remembered(plan, &lineage, deployment),
         resolved: None,
         faults: Vec::new(),
     };
 
-    if planner.leaves_rules_to_others(plan) {
-        return Ok(AclOutcome {
-            blockers: Vec::new(),
-            identities: None,
-        });
-    }
-
-    if let Some(scope) = planner.survey_scope(plan, live) {
+    if let Some(scope) = planner.survey_scope(plan, live, &lineage) {
         let survey = run.shell.survey(scope).await?;
         planner.identify(survey.session);
         let targets = match deployment {
@@ -96,9 +107,23 @@ pub async fn check(
         let found = run.shell.read_acls(reads.paths()).await?;
         planner.add_changes(plan, live, reads, found);
     }
+
+    let deployed = deployment.and_then(|it| it.deployed_tree());
+    let deletions = Deletions {
+        operation,
+        lineage: &lineage,
+        rules: deployed.map_or(&[], |it| &it.acl_rules),
+        own: &planner.own,
+    };
+    let deleted = deletions.writes(plan, store_refusal, planner.receipt);
+    let deleted = deleted.unwrap_or_else(|fault| {
+        planner.faults.push(fault);
+        AclWrites::default()
+    });
     Ok(AclOutcome {
         identities: planner.identities(),
         blockers: planner.acl_blockers(),
+        deleted,
     })
 }
 
@@ -126,20 +151,39 @@ impl AclPlanner<'_> {
         })
     }
 
-    /// Returns whether this is a rollback from a machine without the cluster's `[acl]`, which cannot resolve the rules.
-    ///
-    /// It keeps every ACL as it is. A new znode or decrypted data would be unprotected, so they still need the rules.
-    fn leaves_rules_to_others(&self, plan: &Plan) -> bool {
+    /// Returns whether this is a rollback from a machine without the cluster's `[acl]`, and so without its scope.
+    fn lacks_acl_settings(&self) -> bool {
         let mut lacking = self.operation.options.admission.lacking.iter();
-        let (creates, ..) = plan.parts();
-        self.policy.intent == Intent::Rollback
-            && lacking.any(|safeguard| matches!(safeguard, Safeguard::Acl { .. }))
-            && creates.is_empty()
-            && self.desired.is_some_and(|desired| desired.encrypted.is_empty())
+        self.policy.intent == Intent::Rollback && lacking.any(|it| matches!(it, Safeguard::Acl { .. }))
+    }
+
+    /// Returns whether this is a rollback or a restore.
+    fn is_recovery(&self) -> bool {
+        self.policy.intent == Intent::Rollback || self.operation.restored().is_some()
+    }
+
+    /// Returns whether a new znode may not simply inherit its ACL, or the ACL of a deleted one may be worth remembering.
+    fn has_unusual_acls(&self, plan: &Plan, lineage: &AclLineage) -> bool {
+        let (creates, _, deletes) = plan.parts();
+        let default = self.operation.context.acl.default.as_ref();
+        let is_open = lineage.is_open() && default.is_none_or(Acl::is_open);
+        let is_open_again = |earlier: &DeletedAcl| is_open && earlier.acl.as_ref().is_some_and(Acl::is_open);
+        if !self.remembered.values().all(is_open_again) {
+            return true;
+        }
+        if is_open {
+            return false;
+        }
+
+        let is_masked = |path: &ZnodePath| lineage.acl_of(path).is_some_and(Acl::is_masked);
+        let inherits_masks = !creates.is_empty() && default.is_none() && lineage.live.keys().any(is_masked);
+        inherits_masks
+            || creates.iter().any(creates_solr_security)
+            || (self.operation.takes_lock() && !deletes.is_empty())
     }
 
     /// Returns the znodes to read with the session's identities; `None` if the plan depends on no ACL.
-    fn survey_scope(&mut self, plan: &Plan, live: &LiveTree) -> Option<Scope> {
+    fn survey_scope(&mut self, plan: &Plan, live: &LiveTree, lineage: &AclLineage) -> Option<Scope> {
         let has_rules = self.has_acl_rules();
         let has_encrypted = self.desired.is_some_and(|desired| !desired.encrypted.is_empty());
         if has_rules && self.operation.redaction.is_some() {
@@ -154,6 +198,7 @@ impl AclPlanner<'_> {
             || has_encrypted
             || !self.previewed_secrets(plan).is_empty()
             || has_parents
+            || self.has_unusual_acls(plan, lineage)
             || !self.restored_targets(live).is_empty();
         if !is_needed || self.operation.redaction.is_some() {
             return None;
@@ -213,6 +258,16 @@ impl AclPlanner<'_> {
 
     /// Determines the identities that the principal `self` stands for.
     fn identify(&mut self, session: Option<Vec<Identity>>) {
+        // An old server cannot name our identities, but fills them in.
+        self.ours = match &session {
+            Some(session) => session
+                .iter()
+                .filter(|it| it.is_authenticated())
+                .cloned()
+                .collect(),
+            None => vec![Identity::creator()],
+        };
+
         let configured = self.operation.context.acl.principals.get(SELF);
         let session = session.or_else(|| configured.cloned()).unwrap_or_default();
         let own = configured.cloned();
@@ -229,11 +284,15 @@ impl AclPlanner<'_> {
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
         if !dropped.is_empty() && self.has_acl_rules() && !self.policy.overrides.adopt {
-            if self.operation.options.is_comparison {
+            let options = &self.operation.options;
+            if self.operation.context.acl.mode == AclMode::Enforce && !options.is_comparison {
+                self.faults.push(AclFault::DropsIdentities(dropped));
+            } else {
                 // Drift must not depend on the identity that checks for it.
                 own = recorded.iter().map(|label| Identity::of_label(label)).collect();
-            } else {
-                self.faults.push(AclFault::DropsIdentities(dropped));
+                if !options.is_comparison && !self.is_recovery() {
+                    self.dropped = dropped;
+                }
             }
         }
 
@@ -260,7 +319,7 @@ impl AclPlanner<'_> {
     /// Returns the identities of `self` for the state, if this sync has applied rules.
     pub fn identities(&self) -> Option<Vec<String>> {
         let labels: BTreeSet<String> = self.own.iter().map(Identity::label).collect();
-        self.has_acl_rules().then(|| labels.into_iter().collect())
+        (self.has_acl_rules() && !self.lacks_acl_settings()).then(|| labels.into_iter().collect())
     }
 
     /// Returns the znodes that the ACL rules match, and records the faults and warnings of the rules.
@@ -282,43 +341,40 @@ impl AclPlanner<'_> {
             let is_orphan = top.prefixes().any(|root| orphans.contains(root));
             matcher.is_reserved(&top) || (outside.find(&top).is_some() && !is_orphan)
         };
-        let strays = matcher.strays().filter(|glob| is_taken(glob.prefix()));
+        let strays = matcher
+            .strays()
+            .filter(|glob| !self.lacks_acl_settings() && is_taken(glob.prefix()));
         let mut faults: Vec<_> = strays
             .map(|it| AclFault::OutOfScope(it.as_str().to_owned()))
             .collect();
 
         let rules = &matcher.desired.acl_rules;
-        let acls = rules.iter().map(|rule| {
-            rule.resolved(&self.operation.context.acl, &self.own)
-                .map(Arc::new)
-        });
-        let acls = acls.collect::<Result<Vec<_>, _>>();
-        let (targets, warnings) = match &acls {
-            Ok(acls) => {
-                let (targets, mut idle) = self.unsettled_targets(matcher, acls, plan, live, outside);
-                // Idle rules match no znode. A plan for one subtree cannot tell, and a fault says more.
-                if self.operation.options.within.is_some() || !faults.is_empty() {
-                    idle.clear();
-                }
-                let named = idle
-                    .into_iter()
-                    .map(|rule| printable(rules[rule].paths[0].as_str()));
-                let warnings = named.map(|glob| format!("the [[acl.rule]] for {glob} matches no znode"));
-                (targets, warnings.take(NAMED_MAX).collect())
-            }
-            Err(name) => {
-                let fault = AclFault::UnknownPrincipal((*name).to_owned());
-                let warning = self
-                    .operation
-                    .options
-                    .is_comparison
-                    .then(|| format!("ACLs are not compared: {fault}"));
-                faults.push(fault);
-                (Vec::new(), Vec::from_iter(warning))
-            }
-        };
+        let policy = &self.operation.context.acl;
+        let acls = rules
+            .iter()
+            .map(|rule| Arc::new(rule.resolved(policy, &self.own)));
+        let acls: Vec<Arc<Acl>> = acls.collect();
+        let (targets, mut idle) = self.unsettled_targets(matcher, &acls, plan, live, outside);
 
-        self.resolved = acls.ok();
+        // Idle rules match no znode. A plan for one subtree cannot tell, and a fault says more.
+        if self.operation.options.within.is_some() || self.lacks_acl_settings() || !faults.is_empty() {
+            idle.clear();
+        }
+        let named = idle
+            .into_iter()
+            .map(|rule| printable(rules[rule].paths[0].as_str()));
+        let warnings = named.map(|glob| format!("the [[acl.rule]] for {glob} matches no znode"));
+        let mut warnings: Vec<String> = warnings.take(NAMED_MAX).collect();
+        if policy.mode == AclMode::Enforce
+            && let Some(principal) = acls.iter().find_map(|acl| acl.undefined())
+        {
+            warnings.push(format!(
+                "[acl.principals] does not define {}, so any identity with its permissions counts as that principal",
+                quoted(principal)
+            ));
+        }
+
+        self.resolved = Some(acls);
         self.faults.append(&mut faults);
         for warning in warnings {
             self.receipt.warn_once(warning);
@@ -353,7 +409,7 @@ impl AclPlanner<'_> {
                     .within
                     .as_ref()
                     .is_some_and(|within| !target.path.is_within(within))
-                || known.is_some_and(|known| known.acl.is_same_as(&target.acl))
+                || known.is_some_and(|known| known.acl.satisfies(&target.acl))
                 || outside.find(&target.path).is_some()
         };
         debug_assert!(
@@ -434,6 +490,14 @@ impl AclPlanner<'_> {
             ));
         }
 
+        let principals = self.operation.context.acl.principals.values().flatten();
+        let known: Vec<Identity> = self.session.iter().chain(principals).cloned().collect();
+        let saved = self.operation.restored().into_iter();
+        let saved = saved.flat_map(|restore| restore.znodes.iter().chain(&restore.parents));
+        let restored = saved
+            .filter(|it| it.replaced.is_data())
+            .map(|it| &it.path)
+            .collect();
         let check = AclCheck {
             plan,
             desired: self.desired,
@@ -456,26 +520,59 @@ impl AclPlanner<'_> {
                 (_, _, None) => AclSelection::Except(&self.operation.options.held.paths),
             },
             secret: &plan.secret,
+            creation: Creation {
+                remembered: &self.remembered,
+                restored: &restored,
+                known: &known,
+                ours: &self.ours,
+                is_recovery: self.is_recovery(),
+                is_preview: !self.operation.takes_lock(),
+            },
         };
-        let (mut acls, mut faults) = check.judge();
+        let mut verdict = check.judge();
         // A real sync is refused if another client could replace a znode while a secret is written to it. A
         // preview has to predict that from the ACLs.
         for path in self.previewed_secrets(plan) {
-            faults.extend(check.unguardable(path, &acls));
+            verdict.faults.extend(check.unguardable(path, &verdict.acls));
         }
+        self.adopt_verdict(plan, verdict);
+        open_parents(self.operation, plan, &self.session, &self.own, &others);
+    }
+
+    /// Puts the chosen ACLs into the plan, and records the faults and warnings.
+    fn adopt_verdict(&mut self, plan: &mut Plan, mut verdict: AclVerdict) {
+        if verdict.applies_rule && !self.dropped.is_empty() {
+            verdict
+                .faults
+                .retain(|fault| !matches!(fault, AclFault::LocksOut(..)));
+            self.faults.push(AclFault::DropsIdentities(self.dropped.clone()));
+        }
+        if self.lacks_acl_settings() {
+            // The commit was deployed before, by a machine whose scope allowed its rules.
+            verdict
+                .faults
+                .retain(|fault| !matches!(fault, AclFault::Widens(..)));
+        }
+        self.faults.append(&mut verdict.faults);
+        if !self.operation.options.is_comparison {
+            for warning in verdict.warnings() {
+                self.receipt.warn_once(warning);
+            }
+            if !verdict.skipped.is_empty() {
+                plan.keep_drift(|path| verdict.skipped.contains(path));
+            }
+        }
+
+        let mut acls = verdict.acls;
         if self.operation.restored().is_some() {
             keep_secrets_closed(&mut acls, &plan.secret, self.receipt);
         }
-        self.faults.append(&mut faults);
-
         if self.operation.takes_lock()
             && let Some(memory) = self.cache
         {
             memory.acls.forget(acls.changes.iter().map(|change| &change.path));
         }
-
         plan.acls = acls;
-        open_parents(self.operation, plan, &self.session, &self.own, &others);
     }
 
     /// Returns the ACL of each target, and caches the ACLs that were just read.

@@ -8,6 +8,7 @@ mod checks;
 mod compare;
 mod configsets;
 mod conflicts;
+mod deleted_acls;
 mod directories;
 mod drift;
 mod edit;
@@ -28,6 +29,7 @@ use treekeeper_model::acl::Acl;
 use treekeeper_model::{Intent, LiveTree, ZnodePath};
 
 use self::configsets::SolrCheck;
+use self::deleted_acls::AclWrites;
 use super::evaluate::Subject;
 use super::progress::Progress;
 use super::read::Reading;
@@ -45,8 +47,9 @@ pub struct CheckedPlan {
     pub solr: SolrCheck,
     /// The identities of `self` for the state, if the commit has ACL rules.
     pub identities: Option<Vec<String>>,
-    /// The saved ACLs of the znodes that a restore or an automatic rollback puts back.
+    /// The saved ACLs of the znodes that a restore puts back.
     pub restored_acls: BTreeMap<ZnodePath, Acl>,
+    pub deleted_acls: AclWrites,
 }
 
 /// A plan before the decision about its blockers.
@@ -55,6 +58,7 @@ struct Draft {
     plan: Arc<Plan>,
     solr: SolrCheck,
     identities: Option<Vec<String>>,
+    deleted_acls: AclWrites,
     blockers: Vec<Blocker>,
 }
 
@@ -90,10 +94,7 @@ pub async fn plan(
             restore::warn_of_unknown_ownership(restore, &plan, &mut run.receipt);
             restored_acls::saved_acls(restore, &plan)
         }
-        None => subject
-            .deployment(reading)
-            .map(|it| it.adopted_acls(&plan))
-            .unwrap_or_default(),
+        None => BTreeMap::new(),
     };
     restored_acls::warn_of_masked_acls(&plan, &restored_acls, &mut run.receipt);
 
@@ -120,6 +121,7 @@ pub async fn plan(
         solr: draft.solr,
         identities: draft.identities,
         restored_acls,
+        deleted_acls: draft.deleted_acls,
     })
 }
 
@@ -170,7 +172,8 @@ async fn make_draft(
 
     let deployment = subject.deployment(reading);
     let solr = configsets::check(run, reading, deployment, &mut plan, live, progress).await?;
-    let acls = acls::check(run, reading, deployment, &mut plan, live).await?;
+    let store_refusal = progress.backup.acl_refusal.as_deref();
+    let acls = acls::check(run, reading, deployment, &mut plan, live, store_refusal).await?;
 
     // A create carries its ACL, so batches must have room for the largest one.
     let bytes = |acl: &Arc<Acl>| WireSizes::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
@@ -196,6 +199,7 @@ async fn make_draft(
     Ok(Draft {
         solr,
         identities: acls.identities,
+        deleted_acls: acls.deleted,
         ..draft
     })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::acl::{ALL, Acl};
+use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
@@ -40,6 +40,8 @@ pub struct BackingUp {
     pub announced: usize,
     /// Why nothing more can be saved.
     pub refusal: Option<Unsaved>,
+    /// Why the server refused to store the ACLs of deleted znodes.
+    pub acl_refusal: Option<String>,
     /// How many znodes the batches of earlier plans have overwritten without a backup, and why.
     lost: Option<(usize, Unsaved)>,
     /// The actual or expected backup, for the receipt.
@@ -232,9 +234,8 @@ impl Progress<'_> {
             };
 
             let is_secret = original.replaced.is_data() && secret.has(&original.path);
-            let syncers = self.operation.context.acl.syncers().map(|it| (it.clone(), ALL));
-            original.copy_acl =
-                Acl::of_grants(backup::copy_acl(&original.acl, is_secret).grants().chain(syncers));
+            let limit = backup::copy_acl(&original.acl, is_secret);
+            original.copy_acl = self.operation.context.acl.with_syncers(&limit);
         }
         None
     }

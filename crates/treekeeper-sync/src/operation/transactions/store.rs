@@ -1,10 +1,11 @@
 //! The place of a backup's writes and evictions among the transactions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::Acl;
 
 use super::acl_phase::Steps;
 use super::{Assembler, op_bytes};
@@ -61,8 +62,14 @@ impl Assembler<'_> {
 }
 
 impl Progress<'_> {
-    /// Puts writes of our own znodes, in order, into fenced transactions the size of batches.
-    pub fn own_transactions(&self, lock: &Lock, ops: Vec<Op>) -> Arc<Commitment> {
+    /// Puts writes of our own znodes, in order, into fenced transactions the size of batches. `acls` has the widest ACL
+    /// of each new part.
+    pub fn own_transactions(
+        &self,
+        lock: &Lock,
+        ops: Vec<Op>,
+        acls: BTreeMap<ZnodePath, Acl>,
+    ) -> Arc<Commitment> {
         let limits = &self.limits;
         let fence = fence(&lock.candidates);
         let fence_bytes = WireSizes::REQUEST + fence.iter().map(|op| self.bytes_on_wire(op)).sum::<usize>();
@@ -89,7 +96,7 @@ impl Progress<'_> {
         }
 
         let commitment = Commitment::fenced(&lock.candidates, &Arc::default(), transactions, 1);
-        Arc::new(commitment.with_acls(self.backup.acls.clone()))
+        Arc::new(commitment.with_acls(acls))
     }
 
     /// Returns whether the backup is small enough to share a transaction with the plan.

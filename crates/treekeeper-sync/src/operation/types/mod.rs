@@ -7,6 +7,7 @@ pub mod failure;
 pub mod held;
 pub mod hooks;
 pub mod known;
+pub mod lineage;
 pub mod options;
 pub mod outcome;
 pub mod refusal;

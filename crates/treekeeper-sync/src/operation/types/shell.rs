@@ -11,8 +11,8 @@ use treekeeper_sources::layer::Rules;
 
 use crate::gate::{Blocker, Relation};
 use crate::operation::{
-    ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Failure, Fetched,
-    KnownCommits, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
+    AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Failure,
+    Fetched, KnownCommits, LineageQuery, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
 };
 use crate::plan::acls::FoundAcl;
 use crate::plan::{Plan, TreeDigest};
@@ -84,6 +84,12 @@ pub trait Shell {
 
     /// Reads the ACLs of these znodes, in their order.
     fn read_acls(&mut self, paths: Vec<ZnodePath>) -> Pending<'_, Vec<FoundAcl>>;
+
+    /// Reads the current and the remembered ACLs around a plan's creates and deletes. A shell in which no client sets
+    /// an ACL by hand need not.
+    fn read_lineage(&mut self, _query: LineageQuery) -> Pending<'_, AclLineage> {
+        Box::pin(async { Ok(AclLineage::default()) })
+    }
 
     /// Runs the operator's commands on a plan, and returns the first refusal.
     fn approve(&mut self, approval: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>>;

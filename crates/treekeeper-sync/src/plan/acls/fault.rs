@@ -1,7 +1,8 @@
 //! The reasons to refuse a plan's ACLs, or the destination of its decrypted data.
 
-use treekeeper_model::acl::letters;
+use treekeeper_model::acl::{Acl, letters};
 use treekeeper_model::code::Code;
+use treekeeper_model::deleted_acls::ACLS_PATH;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable, quoted};
 
@@ -13,6 +14,25 @@ pub enum AclFault {
         quoted(_0)
     )]
     UnknownPrincipal(String),
+    /// A new znode would get masked digests; holds their labels.
+    #[error(
+        "the ACL of the new znode {} cannot be written: ZooKeeper hides the hash of {} from clients without \
+         the permission `a`",
+        printable(_0.as_str()), printable(&listed(_1, NAMED_BRIEF_MAX))
+    )]
+    Masked(ZnodePath, Vec<String>),
+    #[error(
+        "{} may have been closed before its deletion, and its ACL cannot be read from {ACLS_PATH}",
+        printable(_0.as_str())
+    )]
+    Forgotten(ZnodePath),
+    /// The manual ACLs of deleted znodes cannot be remembered.
+    #[error(
+        "the ACL of {} cannot be saved in {ACLS_PATH} before the deletion: {}",
+        printable(znodes),
+        printable(why)
+    )]
+    Unsaved { znodes: String, why: String },
     #[error(
         "an [[acl.rule]] names {}, which is neither defined by the commit nor included in `scope` in [acl]",
         printable(_0)
@@ -62,13 +82,26 @@ fn excess(entries: &[String]) -> String {
 }
 
 impl AclFault {
+    /// Returns the refusal of a new znode's ACL that has masked digests.
+    pub(super) fn masked(path: &ZnodePath, acl: &Acl) -> AclFault {
+        let writable = acl.writable();
+        let masked = acl.0.iter().filter(|entry| !writable.0.contains(entry));
+        AclFault::Masked(
+            path.clone(),
+            masked.map(|entry| entry.identity().label()).collect(),
+        )
+    }
+
     /// Returns the code that `explain` documents.
     pub fn code(&self) -> Code {
         match self {
             AclFault::UnknownPrincipal(_) | AclFault::OutOfScope(_) | AclFault::Widens(..) => Code::ACL_RULE,
-            AclFault::LocksOut(..) | AclFault::NotAdmin(_) | AclFault::DropsIdentities(_) => {
-                Code::ACL_LOCKOUT
-            }
+            AclFault::LocksOut(..)
+            | AclFault::NotAdmin(_)
+            | AclFault::DropsIdentities(_)
+            | AclFault::Masked(..)
+            | AclFault::Forgotten(_) => Code::ACL_LOCKOUT,
+            AclFault::Unsaved { .. } => Code::NO_BACKUP,
             AclFault::Exposes(..) | AclFault::ExceedsRule(..) | AclFault::Replaceable(_) => {
                 Code::WORLD_READABLE
             }
@@ -80,6 +113,9 @@ impl AclFault {
         match self {
             AclFault::UnknownPrincipal(_) => LiftBlocker::Principal,
             AclFault::OutOfScope(_) | AclFault::Widens(..) => LiftBlocker::AclScope,
+            AclFault::Masked(..) => LiftBlocker::MaskedAcl,
+            AclFault::Forgotten(_) => LiftBlocker::ForgottenAcl,
+            AclFault::Unsaved { .. } => LiftBlocker::AclStore,
             AclFault::LocksOut(..) => LiftBlocker::Lockout,
             AclFault::NotAdmin(_) => LiftBlocker::Admin,
             AclFault::DropsIdentities(_) => LiftBlocker::Identities,

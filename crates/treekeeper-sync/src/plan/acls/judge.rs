@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
-use treekeeper_model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
+use treekeeper_model::{DesiredTree, NAMED_MAX, Plaintext, SecretPaths, ZnodePath, listed, printable};
 
-use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
+use super::{AclChange, AclFault, AclPlan, Creation, FoundAcl, LiveAcl, Target};
 use crate::plan::{Change, DriftFingerprint, Plan};
 
 /// The ACL differences that a plan applies, besides those of the znodes whose data it changes.
@@ -22,7 +22,7 @@ pub enum AclSelection<'a> {
 /// The inputs for checking the ACLs of a plan.
 pub struct AclCheck<'a> {
     pub plan: &'a Plan,
-    /// The desired tree; `None` for a restore.
+    /// The desired tree; `None` for an edit.
     pub desired: Option<&'a DesiredTree>,
     /// The znodes that rules match, sorted by path.
     pub targets: &'a [Target],
@@ -38,6 +38,52 @@ pub struct AclCheck<'a> {
     pub own: &'a [Identity],
     pub selection: AclSelection<'a>,
     pub secret: &'a SecretPaths,
+    pub creation: Creation<'a>,
+}
+
+/// The result of an [`AclCheck`].
+#[derive(Default)]
+pub struct AclVerdict {
+    pub acls: AclPlan,
+    /// The reasons to refuse the plan.
+    pub faults: Vec<AclFault>,
+    /// Whether a new znode gets the ACL of a rule.
+    pub applies_rule: bool,
+    /// The new znodes whose ACLs have our identity in place of entries that cannot be written.
+    pub substituted: Vec<ZnodePath>,
+    /// The znodes that must not be created, because no usable ACL is known for them or for an ancestor.
+    pub skipped: BTreeSet<ZnodePath>,
+    /// The new znodes of a preview whose remembered ACLs this client may not read.
+    pub unread: Vec<ZnodePath>,
+}
+
+impl AclVerdict {
+    /// Returns the warnings about new znodes that do not get the ACL that they should have.
+    pub fn warnings(&self) -> Vec<String> {
+        let named = |paths: &[ZnodePath]| printable(&listed(paths, NAMED_MAX)).into_owned();
+        let mut warnings = Vec::new();
+        if !self.substituted.is_empty() {
+            warnings.push(format!(
+                "the ACL of {} has treekeeper's identity in place of entries that treekeeper cannot write; add \
+                 those entries again with `setAcl`",
+                named(&self.substituted)
+            ));
+        }
+        if !self.skipped.is_empty() {
+            warnings.push(format!(
+                "skipping {}: the ACL has entries that treekeeper cannot write, and treekeeper has no identity to \
+                 put in their place; set credentials in [auth], and run the command again",
+                named(&Vec::from_iter(self.skipped.iter().cloned()))
+            ));
+        }
+        if !self.unread.is_empty() {
+            warnings.push(format!(
+                "the ACL that {} had before its deletion cannot be read with this identity",
+                named(&self.unread)
+            ));
+        }
+        warnings
+    }
 }
 
 impl AclCheck<'_> {
@@ -63,9 +109,9 @@ impl AclCheck<'_> {
     }
 
     /// Returns the plan's ACL changes, and the reasons to refuse it.
-    pub fn judge(&self) -> (AclPlan, Vec<AclFault>) {
-        let mut acls = AclPlan::default();
-        let mut faults = Vec::new();
+    pub fn judge(&self) -> AclVerdict {
+        let mut verdict = AclVerdict::default();
+        let AclVerdict { acls, faults, .. } = &mut verdict;
         let (creates, sets, deletes) = self.plan.parts();
         let paths =
             |changes: &'_ [Change]| changes.iter().map(Change::path).cloned().collect::<BTreeSet<_>>();
@@ -77,7 +123,7 @@ impl AclCheck<'_> {
         // Existing znodes: a difference from the rule is corrected if it is selected, and otherwise reported.
         for (target, found) in self.targets.iter().zip(self.found) {
             let FoundAcl::Present(old) = found else { continue };
-            if old.acl.is_same_as(&target.acl) || deleted.contains(&target.path) {
+            if old.acl.satisfies(&target.acl) || deleted.contains(&target.path) {
                 continue;
             }
 
@@ -92,43 +138,31 @@ impl AclCheck<'_> {
                 acls.reported.push(change);
                 continue;
             }
+            if let Some(principal) = target.acl.undefined() {
+                if !self.creation.is_recovery {
+                    faults.push(AclFault::UnknownPrincipal(principal.to_owned()));
+                }
+                acls.reported.push(change);
+                continue;
+            }
             // An ACL must not lock us out, or grant anonymous clients more outside the ACL scope.
-            faults.extend(self.refusal(target, &old.acl, &parents));
+            faults.extend(
+                self.lockout(target, &parents)
+                    .or_else(|| Self::widening(target, &old.acl)),
+            );
             faults.extend(self.refusal_of_change(&change, is_written));
             // While the data are written, others have only the access that both ACLs grant.
             change.interim = is_written.then(|| self.interim(old, &target.acl));
             acls.changes.push(change);
         }
 
-        // New znodes: parents come first, so a child can inherit the ACL that was just chosen.
-        let creates: &[Change] = if self.desired.is_some() { creates } else { &[] };
-        let mut usual = BTreeMap::new();
-        for path in creates.iter().map(Change::path) {
-            let without_rules = self.without_rules(path, &mut usual);
-            let acl = match self.target(path) {
-                Some(target) => {
-                    faults.extend(self.refusal(target, &without_rules, &parents));
-                    Some(Arc::clone(&target.acl))
-                }
-                None => self.inherited(path, &acls),
-            };
-
-            // Write exactly the ACL that was checked, even if the parent's ACL changes meanwhile.
-            let is_pinned = self.default.is_none() && self.secret.has(path) && !without_rules.0.is_empty();
-            let acl = match acl {
-                None if is_pinned => Some(Arc::clone(&without_rules)),
-                acl => acl,
-            };
-            faults.extend(self.exposure(path, acl.as_ref().unwrap_or(&without_rules)));
-            if let Some(acl) = acl {
-                acls.created.insert(path.clone(), acl);
-            }
-        }
+        self.judge_creates(&parents, &mut verdict);
 
         // Decrypted data must not be world-readable, or be written under an ACL that is wider than its rule.
-        faults.extend(self.exposures(&acls));
-        faults.extend(written.iter().filter_map(|path| self.excess(path, &acls)));
-        (acls, faults)
+        let AclVerdict { acls, faults, .. } = &mut verdict;
+        faults.extend(self.exposures(acls));
+        faults.extend(written.iter().filter_map(|path| self.excess(path, acls)));
+        verdict
     }
 
     /// Returns the refusal to write decrypted data to a znode that another client could replace, and that cannot get a
@@ -159,7 +193,7 @@ impl AclCheck<'_> {
         (!can_guard).then(|| AclFault::Replaceable(path.clone()))
     }
 
-    fn target(&self, path: &ZnodePath) -> Option<&Target> {
+    pub(super) fn target(&self, path: &ZnodePath) -> Option<&Target> {
         let place = self.targets.binary_search_by(|it| it.path.cmp(path));
         place.ok().map(|place| &self.targets[place])
     }
@@ -173,8 +207,8 @@ impl AclCheck<'_> {
         }
     }
 
-    /// Returns why a znode may not get its rule's ACL in place of `before`.
-    fn refusal(&self, target: &Target, before: &Acl, parents: &BTreeSet<ZnodePath>) -> Option<AclFault> {
+    /// Returns the refusal of a rule's ACL that lacks a permission which we need.
+    pub(super) fn lockout(&self, target: &Target, parents: &BTreeSet<ZnodePath>) -> Option<AclFault> {
         let path = &target.path;
         let defined = self
             .desired
@@ -186,12 +220,13 @@ impl AclCheck<'_> {
             None => READ | ADMIN,
         };
         let lacking = needed & !target.acl.granted_to(self.session);
+        (lacking != 0).then(|| AclFault::LocksOut(path.clone(), lacking))
+    }
+
+    /// Returns the refusal of a rule's ACL that gives anyone more than `before` does, outside the scope.
+    pub(super) fn widening(target: &Target, before: &Acl) -> Option<AclFault> {
         let added = target.acl.anonymous_permissions() & !before.anonymous_permissions();
-        match () {
-            () if lacking != 0 => Some(AclFault::LocksOut(path.clone(), lacking)),
-            () if added != 0 && !target.is_in_scope => Some(AclFault::Widens(path.clone(), added)),
-            () => None,
-        }
+        (added != 0 && !target.is_in_scope).then(|| AclFault::Widens(target.path.clone(), added))
     }
 
     fn refusal_of_change(&self, change: &AclChange, is_written: bool) -> Option<AclFault> {
@@ -220,30 +255,8 @@ impl AclCheck<'_> {
         Arc::new(Acl::of_grants(old.acl.intersect(new).grants().chain(ours)))
     }
 
-    /// Returns the ACL that `auth.acl` gives a new znode; `known` has the ACLs of the new znodes before it.
-    fn without_rules(&self, path: &ZnodePath, known: &mut BTreeMap<ZnodePath, Arc<Acl>>) -> Arc<Acl> {
-        let parent = path.parent().unwrap_or_else(ZnodePath::root);
-        let acl = match (known.get(&parent), self.default, self.others.get(&parent)) {
-            (Some(acl), ..) | (None, None, Some(FoundAcl::Present(LiveAcl { acl, .. }))) => Arc::clone(acl),
-            (None, Some(default), _) => Arc::new(default.clone()),
-            (None, None, _) => Arc::default(),
-        };
-        known.insert(path.clone(), Arc::clone(&acl));
-        acl
-    }
-
-    /// Returns the ACL that a new znode without a rule inherits, if this plan sets its parent's ACL.
-    fn inherited(&self, path: &ZnodePath, acls: &AclPlan) -> Option<Arc<Acl>> {
-        if self.default.is_some() {
-            return None;
-        }
-        let parent = path.parent()?;
-        let changed = || acls.change_at(&parent).map(|change| &change.new);
-        acls.created.get(&parent).or_else(changed).cloned()
-    }
-
     /// Returns the refusal of decrypted data under this ACL.
-    fn exposure(&self, path: &ZnodePath, acl: &Acl) -> Option<AclFault> {
+    pub(super) fn exposure(&self, path: &ZnodePath, acl: &Acl) -> Option<AclFault> {
         let encrypted = self.desired?.encrypted.get(path)?;
         let is_private = Plaintext::Present {
             allows_world_readable: false,
@@ -265,7 +278,13 @@ impl AclCheck<'_> {
             // This case is refused as an exposure.
             FoundAcl::Present(live) if live.acl.anonymous_permissions() & READ != 0 => return None,
             FoundAcl::Present(live) if live.acl.is_within(rule) => return None,
-            FoundAcl::Present(live) => live.acl.beyond(rule).labels(),
+            FoundAcl::Present(live) => match rule.undefined() {
+                None => live.acl.beyond(rule).labels(),
+                Some(_) if self.creation.is_recovery && live.acl.satisfies(rule) => return None,
+                Some(principal) => {
+                    return Some(AclFault::UnknownPrincipal(principal.to_owned()));
+                }
+            },
             FoundAcl::Hidden | FoundAcl::Absent => Vec::new(),
         };
         Some(AclFault::ExceedsRule(path.clone(), excess))

@@ -88,7 +88,7 @@ impl AclMemory {
         live: &LiveTree,
         found: impl Iterator<Item = (&'t Target, &'t FoundAcl)>,
     ) {
-        let is_settled = |it: &Target, found: &FoundAcl| matches!(found, FoundAcl::Present(live) if live.acl.is_same_as(&it.acl));
+        let is_settled = |it: &Target, found: &FoundAcl| matches!(found, FoundAcl::Present(live) if live.acl.satisfies(&it.acl));
         let unsettled = found.filter(|(target, found)| !is_settled(target, found));
         self.last = Some(LastAclCheck {
             desired: reaching.desired.clone(),
@@ -124,7 +124,7 @@ impl AclMemory {
         let (known, read_at) = self.read.get(&target.path)?;
         let (czxid, version) = target.live?;
         let is_current = known.czxid == czxid && known.version >= version;
-        (is_current && (*read_at == state || known.acl.is_same_as(&target.acl))).then_some(known)
+        (is_current && (*read_at == state || known.acl.satisfies(&target.acl))).then_some(known)
     }
 
     /// Remembers an ACL that was just read.

@@ -2,6 +2,7 @@
 //!
 //! docs/internals/protocol.md, "ACLs", has the order of the calls and why it is safe.
 
+mod creation;
 mod fault;
 mod judge;
 mod memory;
@@ -11,8 +12,9 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+pub use creation::{Creation, creates_solr_security};
 pub use fault::AclFault;
-pub use judge::{AclCheck, AclSelection};
+pub use judge::{AclCheck, AclSelection, AclVerdict};
 pub use memory::AclMemory;
 pub use reach::{AclMatcher, Target};
 

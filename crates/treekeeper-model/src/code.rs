@@ -225,7 +225,7 @@ codes! {
     MISSING_HOSTS = "TK1018";
     /// The plan overwrites drift under `on_drift = "refuse"`.
     DRIFT = "TK1019";
-    /// A daemon cannot back up the data that the plan overwrites.
+    /// The data that the plan overwrites cannot be backed up.
     NO_BACKUP = "TK1020";
     /// A command of `[[before_sync]]` refused the plan.
     BEFORE_SYNC = "TK1021";

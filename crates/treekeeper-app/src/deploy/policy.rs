@@ -116,7 +116,6 @@ impl SyncPolicy {
                     BACKUP_BYTES_MAX => BACKUP_BYTES_MAX.max(2 * connection.jute_maxbuffer),
                     configured => configured,
                 },
-                ..BackupRules::default()
             },
             before_sync: hooks::before_sync(&config.before_sync)?,
             follow_ups: FollowUpRules {
@@ -131,7 +130,11 @@ impl SyncPolicy {
     pub fn for_daemon(&mut self, requested: Option<OnDrift>) {
         self.repair = self.repairs(requested);
         self.on_drift = requested.or(self.on_drift);
-        self.backup.is_required = true;
+    }
+
+    /// Makes edits and restores overwrite data without a backup.
+    pub fn decline_backups(&mut self) {
+        self.overrides.no_backup = true;
     }
 
     /// Returns whether every sync is a repair: `repair` is configured, and no flag selects another drift mode than
@@ -228,6 +231,7 @@ impl SyncPolicy {
         Policy {
             overrides: Overrides {
                 allow_delete,
+                no_backup: self.overrides.no_backup,
                 ..Overrides::default()
             },
             lock: self.lock,

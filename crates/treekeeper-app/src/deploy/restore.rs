@@ -83,6 +83,7 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
         parents,
         ownership: Ok(Ownership::default()),
         lacking: Vec::new(),
+        is_rollback: false,
     })
 }
 

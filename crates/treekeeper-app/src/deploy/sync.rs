@@ -188,7 +188,6 @@ fn operation(
     clearance: &Clearance,
 ) -> Operation {
     let mut context = syncer.context();
-    context.backup.is_declined = request.overrides.no_backup;
     context.lock_wait = context.lock_wait.max(request.lock_wait_min);
     Operation::sync(options(syncer, repository, request, clearance), context)
 }

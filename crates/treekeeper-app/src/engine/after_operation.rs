@@ -3,13 +3,14 @@
 
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::{SharedBytes, ZnodePath};
-use treekeeper_sync::operation::{Op, Receipt, Restricted, Unsaved};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Mode, Op, Outcome, Receipt, Restricted, Unsaved};
 use treekeeper_sync::plan::{Change, Plan};
 
 use crate::zk::{self, Session};
 
-/// Adds a warning to a plan's receipt if an ACL would deny writing its backup.
-pub(super) async fn warn_if_backup_denied(session: &Session, receipt: &mut Receipt) {
+/// Completes a preview whose backup an ACL would deny. `refusing` is its mode if the real operation needs that backup.
+pub(super) async fn check_backup_access(session: &Session, receipt: &mut Receipt, refusing: Option<Mode>) {
     let Some(backup) = receipt.backup.as_mut().filter(|backup| backup.znodes > 0) else {
         return;
     };
@@ -27,10 +28,36 @@ pub(super) async fn warn_if_backup_denied(session: &Session, receipt: &mut Recei
         ..Plan::default()
     };
 
-    if let Some(denial) = zk::denied(session, &probe).await.unwrap_or_default().first() {
-        backup.not_saved += std::mem::take(&mut backup.znodes);
-        backup.reason = Some(Unsaved::Unwritable(format!("ZooKeeper denies {denial}")));
-        receipt.warnings.extend(backup.warning());
+    let Some(denial) = zk::denied(session, &probe)
+        .await
+        .unwrap_or_default()
+        .into_iter()
+        .next()
+    else {
+        return;
+    };
+    let why = Unsaved::Unwritable(format!("ZooKeeper denies {denial}"));
+    let blocker = Blocker::NoBackup {
+        znodes: backup.znodes,
+        why: why.to_string(),
+    };
+    backup.not_saved += std::mem::take(&mut backup.znodes);
+    backup.reason = Some(why);
+
+    // A client that may not write the plan either only reads, and the syncer may have the access that it lacks.
+    let is_syncer = match &receipt.plan {
+        Some(plan) => {
+            zk::denied(session, plan)
+                .await
+                .is_ok_and(|denied| denied.is_empty())
+                && !zk::is_reader(session).await
+        }
+        None => false,
+    };
+    match refusing.filter(|_| is_syncer) {
+        Some(Mode::Plan) => receipt.blockers.push(blocker),
+        Some(Mode::DryRun | Mode::Apply) => receipt.outcome = Outcome::Refused(vec![blocker]),
+        None => receipt.warnings.extend(backup.warning()),
     }
 }
 

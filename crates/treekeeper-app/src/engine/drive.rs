@@ -16,10 +16,10 @@ use treekeeper_sources::layer::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Evaluation, Event, Failure, FailureKind, Fetched, KnownCommits,
-    LockAnswer, Outcome, Receipt, Restricted, Scope, Timestamp,
+    LockAnswer, Mode, Outcome, Receipt, Restricted, Scope, Timestamp,
 };
 
-use super::after_operation::{note_missed, restricted, warn_if_backup_denied};
+use super::after_operation::{check_backup_access, note_missed, restricted};
 use super::annotate::{annotate, needs_annotation};
 use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
@@ -70,13 +70,14 @@ pub async fn drive(
         is_cleaning_up: false,
     };
 
+    let refusing = operation.needs_backup().then(|| operation.mode());
     let mut receipt = operation.run(&mut driver, &mut cache).await;
     updates.events(std::mem::take(&mut driver.events)).await;
 
     if let Some(plans) = &mut driver.connection.diff_cache {
         *plans = cache.unwrap_or_default();
     }
-    driver.conclude(&mut receipt).await;
+    driver.conclude(&mut receipt, refusing).await;
     driver.conclude_with_git(&mut receipt).await;
     driver.stop_reading().await;
     if !driver.trees.is_empty() && driver.connection.diff_cache.is_none() {
@@ -222,7 +223,8 @@ impl Driver<'_> {
     }
 
     /// Updates the session's state according to the outcome, and completes the receipt with follow-up reads.
-    async fn conclude(&mut self, receipt: &mut Receipt) {
+    /// `refusing` is the mode of an operation that needs its backup.
+    async fn conclude(&mut self, receipt: &mut Receipt, refusing: Option<Mode>) {
         match receipt.outcome {
             Outcome::Applied => {
                 // The last transaction has deleted the lock candidates.
@@ -247,7 +249,7 @@ impl Driver<'_> {
             Outcome::Planned if !self.cancel.is_cancelled() => {
                 // A preview lists the new znodes that would not be open to every client.
                 receipt.restricted = restricted(&self.connection.session, receipt).await;
-                warn_if_backup_denied(&self.connection.session, receipt).await;
+                check_backup_access(&self.connection.session, receipt, refusing).await;
             }
             _ => {}
         }

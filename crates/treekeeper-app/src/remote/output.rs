@@ -119,7 +119,11 @@ fn old_route(query: &Query) -> Option<(String, Vec<(&'static str, String)>)> {
         Query::Plan(Preview::Rollback { target, overrides }) if *overrides == Overrides::default() => {
             ("plan", vec![("back_to", target.clone())])
         }
-        Query::Plan(Preview::Restore { number, paths }) => (
+        Query::Plan(Preview::Restore {
+            number,
+            paths,
+            no_backup: false,
+        }) => (
             "plan",
             paths
                 .iter()

@@ -239,7 +239,8 @@ impl ClusterService {
             actor: request.by.clone(),
             ..self.clone()
         }
-        .waiting(wait);
+        .waiting(wait)
+        .declining_backups(matches!(&request.action, Action::Restore(restore) if restore.no_backup));
         if let Ok(syncer) = &mut service.syncer {
             syncer.actor = request.by.clone();
             syncer.policy.reason = request

@@ -199,6 +199,14 @@ impl ClusterService {
         self
     }
 
+    /// Declines the backups of edits and restores, if `--no-backup` asks for that.
+    pub fn declining_backups(mut self, is_declined: bool) -> ClusterService {
+        if let (Ok(syncer), true) = (&mut self.syncer, is_declined) {
+            syncer.policy.decline_backups();
+        }
+        self
+    }
+
     /// Makes the service ignore verdicts, for files that are not a commit of the branch.
     pub fn without_verdicts(self) -> ClusterService {
         ClusterService {

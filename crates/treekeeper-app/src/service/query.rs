@@ -92,6 +92,7 @@ pub enum Preview {
     Restore {
         number: u64,
         paths: Vec<ZnodePath>,
+        no_backup: bool,
     },
 }
 
@@ -423,8 +424,13 @@ impl ClusterService {
                     (Mode::Plan, PlanKind::Run(Command::Rollback)),
                 )
             }
-            Preview::Restore { number, paths } => {
-                let syncer = self.syncer()?;
+            Preview::Restore {
+                number,
+                paths,
+                no_backup,
+            } => {
+                let service = self.clone().declining_backups(*no_backup);
+                let syncer = service.syncer()?;
                 let saved = unless(run.cancel, self.read_restore(session, *number, paths)).await?;
                 let receipt = self
                     .operate(restore::restore(syncer, saved, restore::RestoreMode::DryRun), run)

@@ -213,7 +213,11 @@ pub(super) async fn plan(
         Ok(paths) => {
             respond_with(
                 &context,
-                ClusterQuery::Plan(Preview::Restore { number, paths }),
+                ClusterQuery::Plan(Preview::Restore {
+                    number,
+                    paths,
+                    no_backup: false,
+                }),
                 planned.text,
             )
             .await

@@ -86,10 +86,7 @@ fn context(number: usize) -> Context {
         protect: Vec::new(),
         secrets: SecretNames::default(),
         hosts: Default::default(),
-        backup: BackupRules {
-            bytes_max: 0,
-            ..BackupRules::default()
-        },
+        backup: BackupRules { bytes_max: 0 },
         before_sync: Vec::new(),
         follow_ups: Default::default(),
         acl: Arc::new(AclPolicy {

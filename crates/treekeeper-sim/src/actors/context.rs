@@ -99,7 +99,6 @@ pub(super) fn context(scene: &Rc<Scene>) -> Context {
         secrets: SecretNames::default(),
         backup: BackupRules {
             bytes_max: if setting.data.is_store_small { 600 } else { 1 << 24 },
-            ..BackupRules::default()
         },
         before_sync: Vec::new(),
         follow_ups: FollowUpRules {

@@ -84,6 +84,7 @@ async fn restore(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
         number: parts?.iter().map(|part| part.number).max()?,
         paths: Vec::new(),
         lock_wait_ms: None,
+        no_backup: false,
     };
     submit(fleet, cluster, Action::Restore(body)).await
 }

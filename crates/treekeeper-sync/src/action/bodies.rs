@@ -61,6 +61,9 @@ pub struct RestoreBody {
     pub paths: Vec<ZnodePath>,
     /// How long to wait for the lock, at most an hour.
     pub lock_wait_ms: Option<u64>,
+    /// Whether to overwrite the current data without backing it up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_backup: bool,
 }
 
 /// The body of `heal`.

@@ -247,6 +247,7 @@ impl Action {
             Action::Rollback(rollback) => rollback.overrides(),
             Action::Restore(restore) => Overrides {
                 lock_wait_ms: restore.lock_wait_ms,
+                no_backup: restore.no_backup,
                 ..Overrides::default()
             },
             _ => Overrides::default(),
@@ -280,10 +281,13 @@ impl fmt::Display for Action {
             }) => format!("sync of {revision}{overrides}"),
             Action::Rollback(RollbackBody { target, .. }) => format!("rollback {target}{overrides}"),
             Action::Restore(RestoreBody { number, paths, .. }) if paths.is_empty() => {
-                format!("restore backup {number}")
+                format!("restore backup {number}{overrides}")
             }
             Action::Restore(RestoreBody { number, paths, .. }) => {
-                format!("restore {} from backup {number}", listed(paths, NAMED_MAX))
+                format!(
+                    "restore {} from backup {number}{overrides}",
+                    listed(paths, NAMED_MAX)
+                )
             }
             Action::Drain(DrainBody { host, end: false }) => format!("drain host {host}"),
             Action::Drain(DrainBody { host, end: true }) => format!("stop draining host {host}"),

@@ -109,7 +109,7 @@ impl OverrideKind {
         let (flag, commands, after_interruption, audit_phrase, consequence) = match self {
             Self::Force => ("force", ALL, Repeated, " by force",
                 "overrides ALL STOP, unconverged hosts and the commit's earlier failure"),
-            Self::NoBackup => ("no-backup", SYNC, Repeated, " without a backup",
+            Self::NoBackup => ("no-backup", FORWARD, Repeated, " without a backup",
                 "overwrites data without a backup"),
             Self::Repair => ("repair", SYNC, Repeated, ", repairing drift",
                 "overwrites all drift (with a backup)"),

@@ -181,9 +181,9 @@ pub enum Blocker {
     /// The plan undoes writes of other clients, under `on_drift = "never-overwrite"`.
     #[error("{0}")]
     Conflict(Conflicts),
-    /// A daemon cannot back up the znodes that the plan overwrites.
+    /// The znodes that the plan overwrites cannot be backed up.
     #[error(
-        "the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}",
+        "the plan would overwrite {znodes} znode{} that cannot be restored from git, and {why}",
         if *znodes == 1 { "" } else { "s" }
     )]
     NoBackup { znodes: usize, why: String },

@@ -221,6 +221,11 @@ impl Operation {
         self.options.is_comparison
     }
 
+    /// Returns whether the operation applies its plan or only shows it.
+    pub fn mode(&self) -> Mode {
+        self.options.mode
+    }
+
     /// Returns whether the operation takes the lock, unless it ends early.
     pub fn takes_lock(&self) -> bool {
         self.options.mode == Mode::Apply
@@ -229,7 +234,9 @@ impl Operation {
     /// Returns whether a backup that cannot be made refuses the operation.
     pub fn needs_backup(&self) -> bool {
         let policy = &self.options.policy;
-        self.context.backup.bytes_max > 0 && !policy.overrides.no_backup && policy.intent != Intent::Rollback
+        let is_rollback =
+            policy.intent == Intent::Rollback || self.restored().is_some_and(|it| it.is_rollback);
+        self.context.backup.bytes_max > 0 && !policy.overrides.no_backup && !is_rollback
     }
 
     /// Returns the znodes to put back, if this is a restore.

@@ -327,10 +327,7 @@ fn context() -> Context {
         secrets: SecretNames::default(),
         hosts: HostRules::default(),
         // Backups need a server: the command line and the simulator test them.
-        backup: BackupRules {
-            bytes_max: 0,
-            ..BackupRules::default()
-        },
+        backup: BackupRules { bytes_max: 0 },
         before_sync: Vec::new(),
         follow_ups: Default::default(),
         acl: Default::default(),

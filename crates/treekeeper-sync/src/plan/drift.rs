@@ -105,6 +105,13 @@ impl DriftCheck<'_> {
         }
     }
 
+    /// Returns whether the files of the new commit define a znode differently from those of an earlier commit.
+    pub fn redefines(&self, path: &ZnodePath) -> bool {
+        self.earlier
+            .iter()
+            .any(|old| data(old, path) != data(self.new, path))
+    }
+
     /// Returns whether a change overwrites drift: a managed znode that matches no earlier commit.
     pub fn is_drift(&self, change: &Change, live: &LiveTree) -> bool {
         let path = change.path();

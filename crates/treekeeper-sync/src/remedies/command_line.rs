@@ -25,7 +25,8 @@ impl Action {
             Action::Pause(PauseBody(hold)) => of_hold(hold),
             Action::Restore(restore) => named
                 .with(restore.number)
-                .with_all(restore.paths.iter().map(ZnodePath::as_str)),
+                .with_all(restore.paths.iter().map(ZnodePath::as_str))
+                .with_all(restore.no_backup.then_some("--no-backup")),
             Action::Drain(DrainBody { host, end }) => CommandLine::new("hosts drain")
                 .with(host)
                 .with_all(end.then_some("--end")),

@@ -92,9 +92,14 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::FirstConflict(_) => {
             "to keep the live value, copy it into the repository and commit".into()
         }
-        LiftBlocker::Backup => {
-            "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups".into()
-        }
+        LiftBlocker::Backup => of_backup(
+            "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups",
+            command,
+        ),
+        LiftBlocker::AclStore => of_backup(
+            "grant treekeeper all permissions on /treekeeper/acls, or delete that znode if it is damaged",
+            command,
+        ),
         LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
         LiftBlocker::DaemonSafeguards => {
             "add these settings to the daemon's configuration, and reload it".into()
@@ -111,7 +116,6 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         | LiftBlocker::Principal
         | LiftBlocker::MaskedAcl
         | LiftBlocker::ForgottenAcl
-        | LiftBlocker::AclStore
         | LiftBlocker::AclScope
         | LiftBlocker::Lockout
         | LiftBlocker::Admin
@@ -138,6 +142,14 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::DeleteBudget(planned) => delete_budget(*planned, command),
     };
     vec![Step::new(StepKind::Decide, advice)]
+}
+
+/// Returns the advice for a backup that cannot be made. An edit has no command line that could be repeated with overrides.
+fn of_backup(fix: &str, command: Command) -> String {
+    match command {
+        Command::Edit => format!("{fix}; `--no-backup` overwrites the data without a backup"),
+        _ => fix.to_owned(),
+    }
 }
 
 /// Returns the step that replaces a failed commit by a new one.
@@ -289,9 +301,6 @@ fn of_acls(lift: &LiftBlocker) -> String {
         LiftBlocker::ForgottenAcl => {
             "sync with the identity that deleted the znode, close it with an [[acl.rule]], or create it by hand \
              with its ACL"
-        }
-        LiftBlocker::AclStore => {
-            "grant treekeeper all permissions on /treekeeper/acls, or delete that znode if it is damaged"
         }
         LiftBlocker::AclScope => {
             "correct the rule, or add the path to `scope` in [acl] of the machine configuration"

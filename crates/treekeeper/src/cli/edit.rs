@@ -15,7 +15,7 @@ use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
 use super::client;
-use super::flags::LockWait;
+use super::flags::EditArgs;
 use super::global::Global;
 use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
@@ -28,7 +28,7 @@ pub fn change(
     connection: SessionOptions,
     path: ZnodePath,
     changes: Vec<PropertyAssignment>,
-    lock_wait: LockWait,
+    flags: EditArgs,
 ) -> Result<Exit, Problem> {
     match place(path, &changes, &connection.hosts.clone().unwrap_or_default())? {
         EditTarget::Host(path) => {
@@ -41,7 +41,7 @@ pub fn change(
             Ok(Exit::Done)
         }
         EditTarget::Tree(path) => {
-            let service = ClusterService::new(settings)?.waiting(lock_wait.duration());
+            let service = flags.service(settings)?;
             let job = set(service.syncer()?, path, changes);
             edit(global, service, job)
         }
@@ -55,10 +55,10 @@ pub fn replace(
     connection: SessionOptions,
     path: ZnodePath,
     data: Vec<u8>,
-    lock_wait: LockWait,
+    flags: EditArgs,
 ) -> Result<Exit, Problem> {
     let hosts = connection.hosts.clone().unwrap_or_default();
-    let service = ClusterService::new(settings)?.waiting(lock_wait.duration());
+    let service = flags.service(settings)?;
     let job = set_raw(service.syncer()?, path, data, &hosts)?;
     edit(global, service, job)
 }

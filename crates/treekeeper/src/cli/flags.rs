@@ -8,7 +8,9 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use treekeeper_app::duration;
+use treekeeper_app::service::ClusterService;
+use treekeeper_app::settings::Settings;
+use treekeeper_app::{Problem, duration};
 use treekeeper_model::OnDrift;
 
 /// `--on-drift`, which every command that plans a commit takes.
@@ -37,6 +39,24 @@ impl LockWait {
     /// Returns the requested wait, if any.
     pub fn duration(self) -> Option<Duration> {
         self.lock_wait
+    }
+}
+
+/// The flags of the commands that write znodes without git.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct EditArgs {
+    #[command(flatten)]
+    pub lock_wait: LockWait,
+    /// Overwrite data without backing it up
+    #[arg(long)]
+    pub no_backup: bool,
+}
+
+impl EditArgs {
+    /// Returns the service with these flags.
+    pub fn service(self, settings: &Settings) -> Result<ClusterService, Problem> {
+        let service = ClusterService::new(settings)?.waiting(self.lock_wait.duration());
+        Ok(service.declining_backups(self.no_backup))
     }
 }
 

@@ -183,11 +183,12 @@ impl<S: Service> Watch<'_, S> {
             return None;
         }
 
-        let backup = self
+        let mut backup = self
             .service
             .read_backup(connection.session(), first.number)
             .await
             .ok()?;
+        backup.is_rollback = true;
 
         let mut run = Run {
             connection,

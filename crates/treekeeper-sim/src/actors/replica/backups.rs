@@ -49,6 +49,7 @@ pub async fn read(session: &Session, number: u64) -> Option<Restore> {
         znodes: znodes.into_values().collect(),
         parents: Vec::new(),
         lacking: Vec::new(),
+        is_rollback: false,
         ownership: Ok(Default::default()),
         number,
     })

@@ -33,6 +33,9 @@ pub async fn save(
 ) -> Result<Arc<Commitment>, Setback> {
     remember_acls(run, checked, lock, progress).await?;
     writes::prepare(run, reading, subject, progress).await?;
+    if progress.must_limit_rollback() {
+        return Err(Setback::Replan);
+    }
 
     // After a backup that is written ahead, a second round assembles the plan without it.
     let plan = &checked.plan;

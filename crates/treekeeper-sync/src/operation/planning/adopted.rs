@@ -82,6 +82,7 @@ impl Deployment<'_> {
             parents: Vec::new(),
             ownership: Ok(failed.ownership.clone()),
             lacking: Vec::new(),
+            is_rollback: true,
         };
         let restoring = restore::plan(&saved, live).unwrap_or_default();
         plan.changes.extend(restoring.changes);

@@ -117,6 +117,43 @@ impl Deployment<'_> {
         plan.discount_kept_drift(desired);
     }
 
+    /// Limits a rollback that has no backup to the znodes that its commits have changed.
+    pub fn keep_unsavable_drift(&self, plan: &mut Plan, receipt: &mut Receipt) {
+        let new = &self.planned_tree(self.desired);
+        let earlier = &self.earlier_trees();
+        let commits = DriftCheck { new, earlier };
+        let is_drift = |change: &&Change| match change {
+            // Without the commits that are undone, a deletion may hit another client's znode.
+            _ if earlier.is_empty() => matches!(change, Change::Delete { .. }),
+            // A znode that no commit defines comes from the backup of the failed commit.
+            Change::Create { path, .. } if new.tree.find(path).is_none() => false,
+            _ => !commits.redefines(change.path()),
+        };
+        let drift = plan.changes.iter().filter(is_drift);
+        let drift: BTreeSet<ZnodePath> = drift.map(|change| change.path().clone()).collect();
+
+        // Drift that was kept earlier is set aside, so that it is not subtracted twice from the losses.
+        let discounted = std::mem::take(&mut plan.kept_drift);
+        plan.keep_drift(|path| drift.contains(path));
+        plan.discount_kept_drift(self.desired);
+        let kept: BTreeSet<ZnodePath> = plan
+            .kept_drift
+            .iter()
+            .map(|change| change.path().clone())
+            .collect();
+        plan.kept_drift.extend(discounted);
+        Change::sort(&mut plan.kept_drift);
+        plan.conflicts.retain(|path| !kept.contains(path));
+        plan.reverted_drift.retain(|path| !kept.contains(path));
+
+        if !kept.is_empty() {
+            receipt.warn_once(format!(
+                "the rollback does not change {}, because it cannot make a backup",
+                printable(&listed(&Vec::from_iter(kept), NAMED_MAX))
+            ));
+        }
+    }
+
     /// Returns whether this rollback was asked to remove the configset of a znode. An earlier rollback may have kept
     /// it, which made it drift.
     fn removes_configset_of(&self, path: &ZnodePath) -> bool {

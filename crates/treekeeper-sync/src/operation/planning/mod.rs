@@ -78,6 +78,13 @@ pub async fn plan(
         let live = observe(run, reading, subject).await?;
         draft = make_draft(run, reading, subject, &live, progress).await?;
         progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
+
+        // No rollback is refused for its backup. It overwrites as little as it can instead.
+        if progress.must_limit_rollback() {
+            progress.backup.is_limited = true;
+            draft = make_draft(run, reading, subject, &live, progress).await?;
+            progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
+        }
     }
     let plan = draft.plan;
     progress.plan = Some(Arc::clone(&plan));
@@ -171,6 +178,11 @@ async fn make_draft(
     };
 
     let deployment = subject.deployment(reading);
+    if let Some(deployment) = deployment
+        && progress.backup.is_limited
+    {
+        deployment.keep_unsavable_drift(&mut plan, &mut run.receipt);
+    }
     let solr = configsets::check(run, reading, deployment, &mut plan, live, progress).await?;
     let store_refusal = progress.backup.acl_refusal.as_deref();
     let acls = acls::check(run, reading, deployment, &mut plan, live, store_refusal).await?;

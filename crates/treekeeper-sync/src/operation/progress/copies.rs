@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::{Intent, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
 
 use super::Progress;
 use crate::gate::Blocker;
@@ -40,6 +40,8 @@ pub struct BackingUp {
     pub announced: usize,
     /// Why nothing more can be saved.
     pub refusal: Option<Unsaved>,
+    /// Whether a rollback undoes only the changes of its commits, because it could not back up the rest.
+    pub is_limited: bool,
     /// Why the server refused to store the ACLs of deleted znodes.
     pub acl_refusal: Option<String>,
     /// How many znodes the batches of earlier plans have overwritten without a backup, and why.
@@ -160,7 +162,7 @@ impl Progress<'_> {
             None
         } else if rules.bytes_max == 0 {
             Some(Unsaved::Off)
-        } else if rules.is_declined {
+        } else if self.operation.options.policy.overrides.no_backup {
             Some(Unsaved::Declined)
         } else if !is_small || !fits() {
             Some(Unsaved::TooLarge(rules.bytes_max))
@@ -182,25 +184,38 @@ impl Progress<'_> {
         let (lost, why_lost) = self.backup.lost.clone().unzip();
         let lost = lost.unwrap_or(0);
 
+        let mut failed = BTreeSet::new();
+        if unsaved.as_ref().is_some_and(Unsaved::is_failure) {
+            failed.extend(
+                self.backup
+                    .wanted
+                    .iter()
+                    .map(|(original, ..)| original.path.as_str()),
+            );
+        }
         self.backup.report = (znodes + saved + lost > 0).then(|| Backup {
             number: if saved > 0 { self.entry.number } else { None },
             znodes: saved + if unsaved.is_none() { znodes } else { 0 },
             not_saved: lost + if unsaved.is_some() { znodes } else { 0 },
+            not_saved_paths: failed.into_iter().map(str::to_owned).collect(),
             reason: unsaved.clone().or(why_lost),
             evicted: Vec::new(),
         });
 
         // `WouldEvict` means that a restore has no room for its own backup unless it evicts the one that it
         // restores. That must never block the restore.
-        let blocks = |why: &Unsaved| {
-            self.operation.context.backup.is_required
-                && why.is_failure()
-                && !matches!(why, Unsaved::WouldEvict(_))
-        };
+        let blocks = |why: &Unsaved| self.operation.needs_backup() && !matches!(why, Unsaved::WouldEvict(_));
         unsaved.filter(blocks).map(|why| Blocker::NoBackup {
             znodes,
             why: why.to_string(),
         })
+    }
+
+    /// Returns whether this is a rollback that cannot back up its plan, and is not limited to its commits' changes yet.
+    pub fn must_limit_rollback(&self) -> bool {
+        self.operation.options.policy.intent == Intent::Rollback
+            && !self.backup.is_limited
+            && self.unsaved().is_some_and(|why| why.is_failure())
     }
 
     /// Returns the parts that would hold the unsaved znodes.

@@ -179,4 +179,6 @@ pub struct Restore {
     pub ownership: Result<Ownership, String>,
     /// See [`Admission::lacking`].
     pub lacking: Vec<Safeguard>,
+    /// Whether the restore undoes a failed first deployment, and so is a rollback.
+    pub is_rollback: bool,
 }

@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use smart_default::SmartDefault;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{BACKUP_BYTES_MAX, BACKUPS_PATH, PartName, pending_number};
-use treekeeper_model::{Zxid, printable};
+use treekeeper_model::{NAMED_REVIEW_MAX, Zxid, listed, printable};
 
 /// The backup settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
@@ -15,10 +15,6 @@ pub struct BackupRules {
     /// The size of the store; 0 turns backups off.
     #[default(BACKUP_BYTES_MAX)]
     pub bytes_max: usize,
-    /// Whether a backup that fails refuses the sync: nobody reads a daemon's warnings in time.
-    pub is_required: bool,
-    /// Whether an operator has declined this operation's backup.
-    pub is_declined: bool,
 }
 
 /// The contents of the backup store, and the ACLs of the znodes to back up.
@@ -84,6 +80,9 @@ pub struct Backup {
     pub znodes: usize,
     /// The number of znodes that are overwritten without a backup.
     pub not_saved: usize,
+    /// The znodes of the last plan for which a wanted backup could not be made.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_saved_paths: Vec<String>,
     pub reason: Option<Unsaved>,
     /// The older backups that were deleted to make room for it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -96,8 +95,12 @@ impl Backup {
         let count = self.not_saved;
         let reason = self.reason.as_ref()?;
         let plural = if count == 1 { "" } else { "s" };
+        let named = match &self.not_saved_paths[..] {
+            [] => String::new(),
+            paths => format!(" ({})", printable(&listed(paths, NAMED_REVIEW_MAX))),
+        };
         Some(format!(
-            "no backup of {count} overwritten znode{plural}: {reason}"
+            "no backup of {count} overwritten znode{plural}{named}: {reason}"
         ))
     }
 }

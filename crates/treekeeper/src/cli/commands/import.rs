@@ -6,12 +6,11 @@ use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::{ImportRequest, ImportedTree, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
-use treekeeper_app::service::ClusterService;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
 
 use crate::cli::edit::edit;
-use crate::cli::flags::LockWait;
+use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
 use crate::cli::{reply, say};
 
@@ -33,7 +32,7 @@ pub struct ImportArgs {
     #[arg(short, long)]
     dry_run: bool,
     #[command(flatten)]
-    lock_wait: LockWait,
+    flags: EditArgs,
     /// Allow this plan to delete up to N znodes
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
@@ -42,7 +41,7 @@ pub struct ImportArgs {
 /// Imports one tree file.
 pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
-    let service = ClusterService::new(&settings)?.waiting(options.lock_wait.duration());
+    let service = options.flags.service(&settings)?;
     let base = import_place(&options.at)?;
 
     let source = source_file(&options.file, std::io::stdin().lock(), &settings.read_limits())?;

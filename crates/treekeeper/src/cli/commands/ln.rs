@@ -6,7 +6,7 @@ use treekeeper_app::authoring::edit::link;
 use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::edit::change;
-use crate::cli::flags::LockWait;
+use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
 
 /// Create a symbolic link between znodes
@@ -19,7 +19,7 @@ pub struct LinkArgs {
     /// Path of the link: an existing znode, a slash, and the link's name
     source: String,
     #[command(flatten)]
-    lock_wait: LockWait,
+    flags: EditArgs,
 }
 
 /// Sets a symbolic link.
@@ -33,6 +33,6 @@ pub fn run(global: &Global, options: &LinkArgs) -> Result<Exit, Problem> {
         connection,
         path,
         vec![change_of_link],
-        options.lock_wait,
+        options.flags,
     )
 }

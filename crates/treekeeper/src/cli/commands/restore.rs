@@ -9,7 +9,7 @@ use treekeeper_sync::action::{Action, RestoreBody};
 
 use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
-use crate::cli::flags::LockWait;
+use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
@@ -39,7 +39,7 @@ pub struct RestoreArgs {
     #[arg(short, long)]
     dry_run: bool,
     #[command(flatten)]
-    lock_wait: LockWait,
+    flags: EditArgs,
     #[command(flatten)]
     action: ActionArgs,
     #[command(flatten)]
@@ -49,7 +49,8 @@ pub struct RestoreArgs {
 /// Restores a backup, or a part of it.
 pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
     let number = options.number;
-    let lock_wait_ms = options.lock_wait.milliseconds();
+    let lock_wait_ms = options.flags.lock_wait.milliseconds();
+    let no_backup = options.flags.no_backup;
     let paths = options
         .paths
         .iter()
@@ -60,7 +61,11 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
         return show(
             global,
             &options.server,
-            &Query::Plan(Preview::Restore { number, paths }),
+            &Query::Plan(Preview::Restore {
+                number,
+                paths,
+                no_backup,
+            }),
             global.view(),
         );
     }
@@ -72,6 +77,7 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
             number,
             paths,
             lock_wait_ms,
+            no_backup,
         }),
     )
 }

@@ -14,7 +14,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 
 use crate::cli::edit::{change, replace};
-use crate::cli::flags::LockWait;
+use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 
@@ -32,7 +32,7 @@ pub struct SetArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "properties")]
     raw: Option<PathBuf>,
     #[command(flatten)]
-    lock_wait: LockWait,
+    flags: EditArgs,
 }
 
 /// Sets properties of a znode.
@@ -44,7 +44,7 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
         let path = block_on(on_session(&connection, async |session| {
             resolve(session, absolute(&options.path)?).await
         }))?;
-        return replace(global, &settings, connection, path, data, options.lock_wait);
+        return replace(global, &settings, connection, path, data, options.flags);
     }
     let changes = options
         .properties
@@ -54,7 +54,7 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
     let path = block_on(on_session(&connection, async |session| {
         settable(session, &options.path).await
     }))?;
-    change(global, &settings, connection, path, changes, options.lock_wait)
+    change(global, &settings, connection, path, changes, options.flags)
 }
 
 /// Reads the data of a znode.

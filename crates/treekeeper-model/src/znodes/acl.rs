@@ -214,6 +214,10 @@ impl AclEntry {
         self.scheme == "digest" && self.id.ends_with(MASKED_HASH)
     }
 
+    fn is_for_anyone(&self) -> bool {
+        self.scheme == "world" || self.scheme == "ip" && self.id.ends_with("/0")
+    }
+
     fn is_undefined(&self) -> bool {
         self.scheme == UNDEFINED_SCHEME
     }
@@ -377,12 +381,10 @@ impl Acl {
 
     /// Returns the permissions that an anonymous client has, or can give itself.
     pub fn anonymous_permissions(&self) -> i32 {
-        let is_anyone =
-            |entry: &&AclEntry| entry.scheme == "world" || entry.scheme == "ip" && entry.id.ends_with("/0");
         let granted = self
             .0
             .iter()
-            .filter(is_anyone)
+            .filter(|entry| entry.is_for_anyone())
             .fold(0, |sum, entry| sum | entry.permissions);
         if granted & ADMIN == 0 { granted } else { ALL }
     }
@@ -465,27 +467,25 @@ impl Acl {
         Acl::of_grants(renewed.grants().chain(ours.map(|it| (it.clone(), ALL))))
     }
 
-    /// Returns the ACL to restore a znode with. Masked entries cannot be written, so our own identity replaces them.
-    ///
-    /// An anonymous session grants ADMIN to anyone if no other entry has it; otherwise nobody could add the entries
-    /// again.
+    /// Returns the ACL to restore a znode with. Masked entries cannot be written, so our own identity replaces them if
+    /// we have one.
     pub fn restorable(&self, is_authenticated: bool) -> Acl {
-        let (masked, known): (Vec<_>, Vec<_>) = self.0.iter().cloned().partition(AclEntry::is_masked);
-        match (masked.is_empty(), is_authenticated) {
-            (true, _) => Acl(known),
-            (false, true) => Acl([known, Acl::creator().0].concat()),
-            (false, false) => Acl(known).with_admins_of(&Acl::of_grants([(Identity::anyone(), ADMIN)])),
+        let mut acl = self.writable();
+        if is_authenticated && self.is_masked() {
+            acl.0.extend(Acl::creator().0);
         }
+        acl
     }
 
-    /// Returns the ACL with the ADMIN grants of `other` added, unless it already grants ADMIN.
-    pub fn with_admins_of(mut self, other: &Acl) -> Acl {
-        let is_admin = |entry: &&AclEntry| entry.permissions & ADMIN != 0;
-        if !self.0.iter().any(|entry| is_admin(&entry)) {
-            let admins = other.0.iter().filter(is_admin).map(|it| (it.identity(), ADMIN));
-            self = Acl::of_grants(self.grants().chain(admins));
+    /// Returns the ACL with the ADMIN grants of `other` added, unless it already grants ADMIN. A grant to anyone is
+    /// never added, since it would open the znode.
+    pub fn with_admins_of(self, other: &Acl) -> Acl {
+        if !self.having(ADMIN).0.is_empty() {
+            return self;
         }
-        self
+        let admins = other.writable().having(ADMIN).0.into_iter();
+        let named = admins.filter(|entry| !entry.is_for_anyone());
+        Acl::of_grants(self.grants().chain(named.map(|entry| (entry.identity(), ADMIN))))
     }
 
     /// Returns whether the ACL grants no permission beyond those of `other`.

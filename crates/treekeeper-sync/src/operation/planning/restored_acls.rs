@@ -56,9 +56,11 @@ pub fn open_parents(
     own: &[Identity],
     found: &BTreeMap<ZnodePath, FoundAcl>,
 ) {
+    // An anonymous session is known by its address. Anyone stands in for it only where anyone has ADMIN already.
+    let us = if own.is_empty() { session } else { own };
     let interim = |acl: &Acl| {
-        let anyone = own.is_empty().then(Identity::anyone);
-        let us = own.iter().cloned().chain(anyone).map(|it| (it, CREATE | ADMIN));
+        let anyone = (own.is_empty() && acl.anonymous_permissions() & ADMIN != 0).then(Identity::anyone);
+        let us = us.iter().cloned().chain(anyone).map(|it| (it, CREATE | ADMIN));
         Acl::of_grants(acl.grants().chain(us))
     };
     // An ACL that seems to give us nothing names us in a way that we cannot recognize.
@@ -125,7 +127,7 @@ pub fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt
     let warning = format!(
         "the `digest` entries in the ACL of {} cannot be restored because ZooKeeper masked their hashes; \
          authenticate as treekeeper and add the entries again with `setAcl` (if treekeeper has no identity, \
-         any client can change the ACL until then)",
+         recreate the znode with its ACL)",
         listed(&masked, NAMED_MAX)
     );
     if !masked.is_empty() {

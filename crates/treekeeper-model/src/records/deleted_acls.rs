@@ -34,7 +34,7 @@ pub struct DeletedAcl {
 pub enum AclOrigin {
     /// Another client restricted the znode. Only these ACLs must not be lost.
     Manual,
-    /// An `[[acl.rule]]` of the deployed commit.
+    /// An `[[acl.rule]]` of the deployed commit, or `auth.acl`.
     Rule,
     /// Another client gave all permissions to anyone.
     Open,

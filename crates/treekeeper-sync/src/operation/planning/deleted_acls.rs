@@ -183,7 +183,9 @@ impl Deletions<'_> {
         let origin = match &rule {
             // The parent's entry stands for its whole subtree.
             _ if is_like_parent && deleted.contains(&parent) => return None,
-            None if is_usual => return None,
+            None if is_usual && (has_parents_acl || acl.is_open()) => return None,
+            // A rollback may come from a machine without `auth.acl`.
+            None if is_usual => AclOrigin::Rule,
             None if acl.is_open() => AclOrigin::Open,
             None => AclOrigin::Manual,
             Some(_) if acl.is_open() => return None,

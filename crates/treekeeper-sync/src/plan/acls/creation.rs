@@ -157,6 +157,9 @@ impl AclCheck<'_> {
     /// Returns whether a znode gets its earlier ACL instead of its rule's or the usual one.
     fn prefers(&self, path: &ZnodePath, earlier: &DeletedAcl, rule: Option<&Acl>, usual: &Acl) -> bool {
         let Some(rule) = rule else {
+            if earlier.origin == AclOrigin::Rule && self.default.is_some_and(|default| !default.is_open()) {
+                return false;
+            }
             // A later commit may put other data at the path, so only a rollback opens it again.
             let opens = earlier
                 .acl

@@ -233,7 +233,7 @@ codes! {
     ACL_RULE = "TK1022";
     /// An ACL would lock treekeeper out.
     ACL_LOCKOUT = "TK1023";
-    /// Anyone could read decrypted data.
+    /// Anyone could read decrypted data or a secret.
     WORLD_READABLE = "TK1024";
     /// The commit has failed in this cluster before.
     FAILED_COMMIT = "TK1025";

@@ -134,6 +134,8 @@ pub enum LiftBlocker {
     Identities,
     /// Anyone could read decrypted data, of this `[decrypt.NAME]` section if that is known.
     WorldReadable(Option<String>),
+    /// Anyone can read a znode that is to get a secret, although its rule says otherwise.
+    OpenAcl,
     /// The ACL of a znode with decrypted data grants more than its rule.
     WiderAcl,
     /// Another client could replace a znode while decrypted data is written to it.

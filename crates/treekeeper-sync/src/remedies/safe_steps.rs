@@ -114,6 +114,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             .into(),
         LiftBlocker::Replaceable
         | LiftBlocker::Principal
+        | LiftBlocker::OpenAcl
         | LiftBlocker::MaskedAcl
         | LiftBlocker::ForgottenAcl
         | LiftBlocker::AclScope
@@ -313,6 +314,10 @@ fn of_acls(lift: &LiftBlocker) -> String {
             "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule"
         }
         LiftBlocker::Identities => "list all of treekeeper's identities under `self` in [acl.principals]",
+        LiftBlocker::OpenAcl => {
+            "set `mode = \"enforce\"` in [acl] so that the sync restricts the ACL first, or restrict it with \
+             `zkCli.sh setAcl`"
+        }
         LiftBlocker::WiderAcl => {
             "find out who changed the ACL; then set `mode = \"enforce\"` in [acl] so that the sync restricts \
              the ACL first, or add the principal to the rule"

@@ -520,6 +520,7 @@ impl AclPlanner<'_> {
                 (_, _, None) => AclSelection::Except(&self.operation.options.held.paths),
             },
             secret: &plan.secret,
+            secret_names: &self.operation.context.secrets,
             creation: Creation {
                 remembered: &self.remembered,
                 restored: &restored,

@@ -61,6 +61,12 @@ pub enum AclFault {
     /// Anyone could read decrypted data; holds the name of the `[decrypt.NAME]` section, if known.
     #[error("anyone could read the decrypted data in {}", printable(_0.as_str()))]
     Exposes(ZnodePath, Option<String>),
+    #[error(
+        "a value that looks secret is not written to {}, because its ACL lets anyone read it and its \
+         [[acl.rule]] does not",
+        printable(_0.as_str())
+    )]
+    ExposesSecret(ZnodePath),
     /// The ACL of a znode with decrypted data exceeds its rule; holds the extra entries, or none if the ACL is
     /// unreadable.
     #[error("decrypted data is not written to {}, because its ACL {}", printable(_0.as_str()), excess(_1))]
@@ -102,9 +108,10 @@ impl AclFault {
             | AclFault::Masked(..)
             | AclFault::Forgotten(_) => Code::ACL_LOCKOUT,
             AclFault::Unsaved { .. } => Code::NO_BACKUP,
-            AclFault::Exposes(..) | AclFault::ExceedsRule(..) | AclFault::Replaceable(_) => {
-                Code::WORLD_READABLE
-            }
+            AclFault::Exposes(..)
+            | AclFault::ExposesSecret(_)
+            | AclFault::ExceedsRule(..)
+            | AclFault::Replaceable(_) => Code::WORLD_READABLE,
         }
     }
 
@@ -120,6 +127,7 @@ impl AclFault {
             AclFault::NotAdmin(_) => LiftBlocker::Admin,
             AclFault::DropsIdentities(_) => LiftBlocker::Identities,
             AclFault::Exposes(_, with) => LiftBlocker::WorldReadable(with.clone()),
+            AclFault::ExposesSecret(_) => LiftBlocker::OpenAcl,
             AclFault::ExceedsRule(..) => LiftBlocker::WiderAcl,
             AclFault::Replaceable(_) => LiftBlocker::Replaceable,
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::secrets::{Neighbors, SecretNames, has_secrets};
 use treekeeper_model::{DesiredTree, NAMED_MAX, Plaintext, SecretPaths, ZnodePath, listed, printable};
 
 use super::{AclChange, AclFault, AclPlan, Creation, FoundAcl, LiveAcl, Target};
@@ -38,6 +39,8 @@ pub struct AclCheck<'a> {
     pub own: &'a [Identity],
     pub selection: AclSelection<'a>,
     pub secret: &'a SecretPaths,
+    /// The names that look secret, besides the built-in ones.
+    pub secret_names: &'a SecretNames,
     pub creation: Creation<'a>,
 }
 
@@ -72,7 +75,7 @@ impl AclVerdict {
         if !self.skipped.is_empty() {
             warnings.push(format!(
                 "skipping {}: the ACL has entries that treekeeper cannot write, and treekeeper has no identity to \
-                 put in their place; set credentials in [auth], and run the command again",
+                 put in their place; create the znode by hand with its ACL",
                 named(&Vec::from_iter(self.skipped.iter().cloned()))
             ));
         }
@@ -162,6 +165,7 @@ impl AclCheck<'_> {
         let AclVerdict { acls, faults, .. } = &mut verdict;
         faults.extend(self.exposures(acls));
         faults.extend(written.iter().filter_map(|path| self.excess(path, acls)));
+        faults.extend(sets.iter().filter_map(|change| self.exposed_secret(change, acls)));
         verdict
     }
 
@@ -288,6 +292,31 @@ impl AclCheck<'_> {
             FoundAcl::Hidden | FoundAcl::Absent => Vec::new(),
         };
         Some(AclFault::ExceedsRule(path.clone(), excess))
+    }
+
+    /// Returns the refusal to write a value that looks secret to a znode that anyone can read against its rule.
+    fn exposed_secret(&self, change: &Change, acls: &AclPlan) -> Option<AclFault> {
+        let path = change.path();
+        let desired = self.desired?;
+        let rule = &self.target(path)?.acl;
+        let FoundAcl::Present(live) = self.others.get(path)? else {
+            return None;
+        };
+        let is_public = |acl: &Acl| acl.anonymous_permissions() & READ != 0;
+        let stays_public = is_public(&live.acl) && !is_public(rule) && acls.change_at(path).is_none();
+        // Decrypted data have a refusal and an exemption of their own.
+        if !stays_public || self.creation.is_recovery || desired.encrypted.contains_key(path) {
+            return None;
+        }
+
+        let data = change.data()?;
+        let neighbors = Neighbors::of(path, |other| {
+            let id = desired.tree.find(other)?;
+            Some(&desired.tree.content(id).data[..])
+        });
+        let is_secret =
+            has_secrets(path, data, self.secret_names) || neighbors.make_secret(&[data], self.secret_names);
+        is_secret.then(|| AclFault::ExposesSecret(path.clone()))
     }
 
     /// Returns the refusals for existing znodes, by their rules and by the ACLs that they keep.

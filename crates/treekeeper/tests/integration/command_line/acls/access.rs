@@ -254,9 +254,11 @@ fn large_plan_reads_acls_only_for_batches_that_the_server_rejects() {
     sync().expect(0);
     // New znodes take the ACLs of the root, the lock's directory and the history.
     let of_parents = 3;
+    // The deleted znode, its parent and /treekeeper decide whether an ACL is remembered.
+    let of_deletion = 3;
     assert_eq!(
         proxy.frames(GET_ACL),
-        asked + of_parents,
+        asked + of_parents + of_deletion,
         "the server had judged all of it"
     );
     assert_eq!(fixture.session().text("/a/n233"), r#"{"n":2}"#);

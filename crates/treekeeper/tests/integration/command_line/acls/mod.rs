@@ -5,3 +5,4 @@ pub(super) mod acl_audit;
 pub(super) mod acl_rules;
 pub(super) mod hardening;
 pub(super) mod hardening_changes;
+pub(super) mod new_znodes;

@@ -167,7 +167,7 @@ fn large_backups_are_split_and_the_oldest_are_evicted() {
 }
 
 #[test]
-fn sync_warns_and_continues_when_no_backup_is_stored() {
+fn sync_overwrites_without_a_backup_only_if_that_is_declined_or_disabled() {
     let fixture = overwritten();
     let repaired = |arguments: &[&str]| {
         fixture.session().create("/app/theirs", &[7; 2_000]);
@@ -178,32 +178,132 @@ fn sync_warns_and_continues_when_no_backup_is_stored() {
     assert_snapshot!(repaired(&["--no-backup"]), @"warning: no backup of 1 overwritten znode: the backup was declined");
     fixture.configure("[backup]\nbytes_max = 0\n");
     assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: backups are disabled ([backup] bytes_max = 0)");
-    fixture.configure("[backup]\nbytes_max = 1000\n");
-    assert_snapshot!(repaired(&[]), @"
-    WARNING Writing with no backup of 1 overwritten znode: the backup exceeds the limit of 1000 bytes ([backup] bytes_max)
-    warning: no backup of 1 overwritten znode: the backup exceeds the limit of 1000 bytes ([backup] bytes_max)
+}
+
+/// The two ways in which a backup fails.
+const OBSTACLES: [fn(&Fixture); 2] = [
+    |fixture| fixture.configure("on_drift = 'overwrite'\n[backup]\nbytes_max = 1000\n"),
+    |fixture| {
+        let read_only = [Acl::anyone(Permissions::READ)];
+        let client = fixture.session().client();
+        wait(client.set_acl("/treekeeper/backups", &read_only, -1)).unwrap();
+    },
+];
+
+#[test]
+fn every_command_is_refused_if_its_backup_fails_and_takes_no_backup() {
+    let theirs = format!(r#"{{"blob": "{}"}}"#, "x".repeat(2_000));
+    for obstruct in OBSTACLES {
+        let fixture = overwritten();
+        obstruct(&fixture);
+        fixture.treekeeper.file("app.zk", "/app\n  n = 5\n");
+        for command in [
+            "sync --repair",
+            "apply plan.json",
+            "import app.zk",
+            "set /app n=3",
+            "set /app --raw app.zk",
+            "ln /app/kept /app/link",
+            "restore 2 /app",
+        ] {
+            fixture.write("/app", &theirs);
+            fixture.run("plan --out plan.json");
+            let refused = fixture.run(command).expect(3).stderr;
+            assert!(
+                refused.contains("refused[TK1020]") && refused.contains("--no-backup"),
+                "{command}: {refused}"
+            );
+            assert_eq!(fixture.session().text("/app"), theirs, "{command}");
+
+            fixture.run(&format!("{command} --no-backup")).expect(0);
+            assert_ne!(fixture.session().text("/app"), theirs, "{command}");
+        }
+
+        // Previews say so too.
+        fixture.write("/app", &theirs);
+        fixture.run("sync --repair --dry-run").expect(3);
+        fixture.run("sync --repair --dry-run --no-backup").expect(0);
+        fixture.run("restore 2 --dry-run --no-backup").expect(0);
+    }
+}
+
+#[test]
+fn rollback_without_a_backup_undoes_only_its_commits_and_names_what_is_lost() {
+    let mut warnings = Vec::new();
+    for obstruct in OBSTACLES {
+        let fixture = overwritten();
+        fixture.commit("third", &[("a.zk", "/app\n  n = 2\n  /kept\n  /added\n")]);
+        fixture.said(&["sync"]);
+        obstruct(&fixture);
+        let theirs = "x".repeat(2_000);
+        fixture.write("/app", &theirs);
+        fixture.write("/app/kept", &theirs);
+        fixture.session().create("/app/theirs", theirs.as_bytes());
+
+        let said = fixture.said(&["rollback", "1"]);
+        assert_eq!(fixture.session().text("/app"), r#"{"n":1}"#);
+        assert!(!fixture.session().exists("/app/added"));
+        assert_eq!(fixture.session().text("/app/kept"), theirs);
+        assert_eq!(fixture.session().text("/app/theirs"), theirs);
+        warnings.extend(
+            said.lines()
+                .filter(|line| line.starts_with("warning"))
+                .map(str::to_owned),
+        );
+    }
+    assert_snapshot!(warnings.join("\n"), @"
+    warning: the rollback does not change /app/kept, /app/theirs, because it cannot make a backup
+    warning: no backup of 1 overwritten znode (/app): the backup exceeds the limit of 1000 bytes ([backup] bytes_max)
+    warning: the rollback does not change /app/kept, /app/theirs, because it cannot make a backup
+    warning: no backup of 1 overwritten znode (/app): the backup cannot be written to /treekeeper/backups: permission denied by the ACL
     ");
-    fixture.configure("");
-    let read_only = [Acl::anyone(Permissions::READ)];
-    wait(
-        fixture
-            .session()
-            .client()
-            .set_acl("/treekeeper/backups", &read_only, -1),
-    )
+}
+
+#[test]
+fn automatic_rollback_of_the_daemon_is_not_refused_for_its_backup() {
+    let fixture = Fixture::synced(&FILES);
+    let broken = fixture.treekeeper.home().join("broken");
+    fixture.configure(&format!(
+        "backup.bytes_max = 1000\n[health]\nperiod = '60s'\nevery = '200ms'\non_failure = 'rollback'\n\
+         run = ['test', '!', '-e', {broken:?}]\n"
+    ));
+    let good = fixture.version();
+    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let bad = fixture.commit("bad", &[("a.zk", "/app\n  n = 2\n  /kept\n")]);
+    fixture.wait_for_commit(&bad);
+
+    fixture.write("/app", &"x".repeat(2_000));
+    std::fs::write(broken, "").unwrap();
+    fixture.wait_for_commit(good.as_str().unwrap());
+    assert_eq!(fixture.session().text("/app"), r#"{"n":1}"#);
+}
+
+#[test]
+fn anonymous_restore_gives_admin_to_nobody_who_lacked_it() {
+    let fixture = Fixture::synced(&FILES);
+    let client = fixture.session().client();
+    let without_admin = Acl::anyone(Permissions(Permissions::ALL.0 & !Permissions::ADMIN.0));
+    let masked = [
+        without_admin.clone(),
+        Acl::new(Permissions::ALL, "digest", "solr:hash"),
+    ];
+    wait(client.create("/app/masked", b"x", &masked, CreateMode::Persistent)).unwrap();
+    wait(client.create(
+        "/app/plain",
+        b"x",
+        std::slice::from_ref(&without_admin),
+        CreateMode::Persistent,
+    ))
     .unwrap();
-    fixture.session().set("/app", b"theirs");
-    assert!(
-        fixture
-            .said(&["plan", "--on-drift", "overwrite"])
-            .contains("ZooKeeper denies creating in /treekeeper/backups")
-    );
-    fixture.session().set("/app", b"{\"n\":1}");
-    assert_snapshot!(repaired(&[]), @"
-    WARNING Writing with no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: permission denied by the ACL
-    warning: no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: permission denied by the ACL
-    ");
+    fixture.said(&["sync", "--repair"]);
+
+    // One of them exists again, with an open ACL.
+    fixture.session().create("/app/plain", b"y");
     fixture.said(&["restore", "2"]);
+    for path in ["/app/masked", "/app/plain"] {
+        assert_eq!(fixture.session().text(path), "x");
+        assert!(wait(client.set_acl(path, &masked, -1)).is_err(), "{path}");
+    }
 }
 
 /// Returns a synced fixture whose further commands authenticate as `ada`.
@@ -320,7 +420,7 @@ fn restore_warns_when_an_acl_cannot_be_restored() {
 }
 
 #[test]
-fn a_backup_near_the_size_limit_is_either_stored_or_reported_as_missing() {
+fn a_backup_near_the_size_limit_is_either_stored_or_refused() {
     let fixture = Fixture::synced(&[("app.zk", "/app\n")]);
     fixture.configure("backup.bytes_max = 400");
     let mut results = Vec::new();
@@ -334,10 +434,10 @@ fn a_backup_near_the_size_limit_is_either_stored_or_reported_as_missing() {
         };
         let before = stored();
         fixture.session().set("/app", &vec![b'x'; bytes]);
-        let said = fixture.said(&["sync", "--repair"]);
+        let said = fixture.run("sync --repair").stderr;
 
         assert_eq!(
-            said.contains("no backup of"),
+            said.contains("refused[TK1020]"),
             stored() == before,
             "{bytes}: {said}"
         );

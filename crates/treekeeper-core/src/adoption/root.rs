@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::{Neighbors, first_secret, has_secrets, is_unsearchable, secret_member};
+use treekeeper_model::secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_model::{
     Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
     printable, spring,
@@ -363,11 +363,7 @@ impl AdoptedSubtree {
         while let Some(id) = waiting.pop() {
             let node = tree.content(id);
             let path = tree.path(id);
-            let is_secret = || {
-                let data_at = |other: &ZnodePath| tree.find(other).map(|id| &tree.content(id).data[..]);
-                has_secrets(&path, &node.data, names)
-                    || Neighbors::of(&path, data_at).make_secret(&[&node.data], names)
-            };
+            let data_at = |other: &ZnodePath| tree.find(other).map(|id| &tree.content(id).data[..]);
 
             if node.ephemeral_owner.is_some() || (adopter.rules.ownership.ignores(&path) && !is_top_ignored) {
                 // No sync deletes this znode, so it needs no rule.
@@ -380,10 +376,7 @@ impl AdoptedSubtree {
                     .push(Skipped::new(&path, "the znode's ACL denies read access"));
             } else if (adopter.is_decrypted)(&path) {
                 self.ignored.push(Skipped::new(&path, DECRYPTED));
-            } else if !node.data.is_empty()
-                && is_secret()
-                && !names.not_secret.iter().any(|listed| listed == path.as_str())
-            {
+            } else if is_secret_znode(&path, &node.data, names, data_at) {
                 let line = first_secret(&path, &node.data, names);
                 let member = secret_member(&path, &node.data, names);
                 self.secrets.push(Secret { path, line, member });

@@ -116,7 +116,7 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
     Some((1 + before.matches('\n').count(), format!("{shown}{MASK}")))
 }
 
-fn masked(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Properties {
+pub(super) fn masked(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Properties {
     let entries = decode(data).into_properties().into_entries();
     let values = if is_secret_data(path, data, extra) {
         MaskedValues::All

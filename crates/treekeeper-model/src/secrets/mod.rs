@@ -23,6 +23,7 @@ mod shapes;
 mod siblings;
 #[cfg(test)]
 mod tests;
+mod uncommittable;
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -33,6 +34,7 @@ pub use neighbors::Neighbors;
 pub use packed::is_unsearchable;
 pub use settings::SecretNames;
 pub use siblings::{can_mark_siblings, is_one_of, secret_argument_indexes, secret_sibling_keys};
+pub use uncommittable::{is_secret_znode, secret_values};
 
 use self::credentials::is_credential;
 use crate::{NodeData, Value, ZnodePath, decode};

@@ -36,6 +36,9 @@ pub enum Reason {
     /// The znode's data would be written unencrypted.
     #[error("the znode contains decrypted data: edit the encrypted file instead")]
     Encrypted,
+    /// The live data have a secret that the files do not have.
+    #[error("the znode may contain a secret that is not in git")]
+    Secret,
     /// No edit of the files has this result.
     #[error("{0}")]
     Inexpressible(String),
@@ -51,6 +54,7 @@ impl Reason {
             Reason::Conflict => "conflict",
             Reason::Invalid(_) => "invalid",
             Reason::Encrypted => "encrypted",
+            Reason::Secret => "secret",
             Reason::Inexpressible(_) => "inexpressible",
         }
     }

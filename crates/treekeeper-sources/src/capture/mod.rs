@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 pub use editor::{DriftedZnode, Reason};
-pub use secrets::{files_with_secrets, is_secret_file};
+pub use secrets::{files_with_secrets, is_secret_file, znodes_with_new_secrets};
 pub use working_copy::WorkingCopy;
 
 use treekeeper_model::{DesiredTree, SharedBytes, ZnodePath};
@@ -99,13 +99,7 @@ fn edit(
         .map(|it| shared_json::relative(it, &copy.ownership, &before))
         .collect();
 
-    // Decrypted znodes are never captured. Neither are their children, because a new child would turn an
-    // encrypted file into a directory.
-    let is_secret = |drifted: &&DriftedZnode| {
-        iter::successors(Some(drifted.path.clone()), ZnodePath::parent)
-            .take(2)
-            .any(|path| copy.secret.has(&path))
-    };
+    let is_secret = |drifted: &&DriftedZnode| copy.is_encrypted(&drifted.path);
     let (secret, mut wanted): (Vec<&DriftedZnode>, Vec<&DriftedZnode>) = drift.iter().partition(is_secret);
     sort(&mut wanted);
     let mut invalid: BTreeMap<_, _> = secret

@@ -1,17 +1,62 @@
-//! Detection of files that hold values that plans would mask, and so should be reviewed before they are committed.
+//! Detection of drift that would put a secret into git, and of files that hold secrets and so need a review.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::secrets::{SecretNames, has_secrets, secrets_in};
+use treekeeper_model::secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
 use treekeeper_model::{
     Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
 };
 
-use super::editor::Editor;
-use super::working_copy::{source, values};
+use super::editor::{DriftedZnode, Editor};
+use super::shared_json;
+use super::working_copy::{WorkingCopy, source, values};
 use crate::layer::Rules;
-use crate::treefile::{self, FileProperty, FileValues, SourceFile};
+use crate::treefile::{self, Diagnostic, FileProperty, FileValues, SourceFile};
+
+/// Returns the znodes whose live data have a secret that the znode has neither in the deployed commit nor in the
+/// working copy.
+///
+/// # Errors
+/// The errors in the working copy.
+pub fn znodes_with_new_secrets(
+    copy: &WorkingCopy,
+    drift: &[DriftedZnode],
+) -> Result<BTreeSet<ZnodePath>, Vec<Diagnostic>> {
+    let names = &copy.rules.secret_names;
+    let desired = copy.evaluate(&copy.files)?;
+    let ours = |path: &ZnodePath| {
+        desired
+            .tree
+            .find(path)
+            .map(|id| &desired.tree.content(id).data[..])
+    };
+    // A neighbor can mark a znode as secret, such as a znode `name` that holds `DB_PASSWORD`.
+    let by_path: BTreeMap<_, _> = drift.iter().map(|it| (&it.path, it)).collect();
+    let versions = |path: &ZnodePath| {
+        let live = by_path.get(path).and_then(|it| it.live.as_deref());
+        live.into_iter().chain(ours(path))
+    };
+
+    let mut found = BTreeSet::new();
+    for drifted in drift.iter().filter(|it| !copy.is_encrypted(&it.path)) {
+        // The keys that an application owns are never written.
+        let DriftedZnode { path, deployed, live } = shared_json::relative(drifted, &copy.ownership, &desired);
+        let Some(live) = live else { continue };
+        if !is_secret_znode(&path, &live, names, versions) {
+            continue;
+        }
+
+        let in_git = deployed.as_deref().into_iter().chain(ours(&path));
+        let known: BTreeSet<_> = in_git
+            .flat_map(|data| secret_values(&path, data, names))
+            .collect();
+        if !secret_values(&path, &live, names).is_subset(&known) {
+            found.insert(path);
+        }
+    }
+    Ok(found)
+}
 
 /// Returns which of a tree file and the files that its values name hold secrets; its nodes are below `above`.
 pub fn files_with_secrets(

@@ -37,6 +37,12 @@ pub struct WorkingCopy {
 }
 
 impl WorkingCopy {
+    /// Returns whether a znode or its parent holds decrypted data. A new child would turn an encrypted file into a
+    /// directory.
+    pub(super) fn is_encrypted(&self, path: &ZnodePath) -> bool {
+        self.secret.has(path) || path.parent().is_some_and(|parent| self.secret.has(&parent))
+    }
+
     /// Returns whether a file is outside the last layer.
     pub(super) fn is_in_lower_layer(&self, file: &str) -> bool {
         let holders = self

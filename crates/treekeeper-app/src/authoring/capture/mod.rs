@@ -13,7 +13,7 @@ use treekeeper_core::status::drift::Compared;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
-use treekeeper_sources::capture::{self, DriftedZnode};
+use treekeeper_sources::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::Scope;
@@ -128,12 +128,14 @@ impl Checkout {
     }
 
     /// Edits the files so that they describe the live state of these znodes, or returns the errors in the files.
+    /// A new secret is captured only for the znodes that the user has `named`.
     ///
     /// # Errors
     /// Fails if files can't be read or written, or were modified concurrently.
     pub fn capture(
         &self,
         drift: &[DriftedZnode],
+        named: &[ZnodePath],
         secret: &SecretPaths,
         writing: Writing,
         winner: Winner,
@@ -158,13 +160,7 @@ impl Checkout {
             SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
         };
 
-        // `winner` decides about znodes that changed both live and in the working copy. Drift that is
-        // expressed relative to the working copy replaces its edits.
-        let wanted = match winner {
-            Winner::WorkingCopy => Ok(drift.to_vec()),
-            Winner::Live => capture::relative_to_working_copy(&copy, drift),
-        };
-        let capture = match wanted.and_then(|it| capture::capture(&copy, &it, &mut read_deployed)) {
+        let capture = match edits(&copy, drift, named, winner, &mut read_deployed) {
             Ok(capture) => capture,
             Err(found) => return Ok(Err(found)),
         };
@@ -185,4 +181,29 @@ impl Checkout {
         }
         Ok(Ok(report))
     }
+}
+
+/// Returns the edits that capture the drift, except for new secrets in znodes that are not `named`.
+fn edits(
+    copy: &WorkingCopy,
+    drift: &[DriftedZnode],
+    named: &[ZnodePath],
+    winner: Winner,
+    read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
+) -> Result<Capture, Vec<Diagnostic>> {
+    let mut withheld = capture::znodes_with_new_secrets(copy, drift)?;
+    withheld.retain(|path| !named.contains(path));
+    let mut wanted = drift.to_vec();
+    wanted.retain(|drifted| !withheld.contains(&drifted.path));
+
+    // Drift that is expressed relative to the working copy replaces its edits.
+    if winner == Winner::Live {
+        wanted = capture::relative_to_working_copy(copy, &wanted)?;
+    }
+
+    let mut capture = capture::capture(copy, &wanted, read_deployed)?;
+    capture
+        .skipped
+        .extend(withheld.into_iter().map(|path| (path, Reason::Secret)));
+    Ok(capture)
 }

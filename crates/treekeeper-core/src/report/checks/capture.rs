@@ -39,7 +39,7 @@ pub struct CapturedZnode {
 pub struct SkippedZnode {
     pub path: String,
     pub drift: &'static str,
-    /// `conflict`, `invalid` or `inexpressible`.
+    /// `conflict`, `invalid`, `secret`, `encrypted` or `inexpressible`.
     pub cause: &'static str,
     pub reason: String,
 }

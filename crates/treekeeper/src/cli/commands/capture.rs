@@ -45,8 +45,8 @@ Exit codes: 0 all drift was captured, 1 some drift was not captured, or an error
 /// Copy drift into a clone, so that you can commit it
 ///
 /// Each change is written to the file and layer that define the znode; comments and other lines are preserved. A
-/// znode with a conflicting edit in the working copy is listed and skipped. Nothing is staged, committed or written
-/// to ZooKeeper.
+/// znode with a conflicting edit in the working copy is listed and skipped. So is a znode with a secret that is not
+/// in git, unless you give its exact path. Nothing is staged, committed or written to ZooKeeper.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct CaptureArgs {
@@ -185,6 +185,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     signals::begin_computing();
     match checkout.capture(
         &drift,
+        &paths,
         &secret,
         options.writing(),
         options.winner(),
@@ -273,6 +274,12 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
         say::problem(
             &problem.with_hint("run `treekeeper diff` to see the drift, then edit the files manually"),
         );
+        if report.skipped.iter().any(|znode| znode.cause == "secret") {
+            say::hint(
+                "put a secret in an encrypted file, or ignore its znode in [ownership]; \
+                 `treekeeper capture PATH` with the znode's exact path writes it unencrypted",
+            );
+        }
         if report.skipped.iter().any(|znode| znode.cause == "conflict") {
             say::hint("`--take-live` replaces the working copy's side of a conflict with the live value");
         }

@@ -74,7 +74,7 @@ fn capture_writes_drift_to_the_defining_layer() {
     let live = fixture.freeze();
     check(
         "capture",
-        &run(&fixture, ".", &["capture", "--dry-run", "--json"], 0).stdout,
+        &run(&fixture, ".", &["capture", "--dry-run", "--json"], 1).stdout,
         "dry run",
     );
     assert_eq!(fixture.repository.git(&["status", "--porcelain"]), "");
@@ -84,7 +84,7 @@ fn capture_writes_drift_to_the_defining_layer() {
     Captured 2 znodes in 2 files.
     hint: review the changes with `git status` and `git diff`, then commit and push them; `treekeeper status --fetch` has the next step
     ");
-    assert_snapshot!(fixture.both(&run(&fixture, "envs/prod", &["capture"], 0)), @"
+    assert_snapshot!(fixture.both(&run(&fixture, "envs/prod", &["capture", "/", "/config/shop/password"], 0)), @"
     created /config/shop/password (envs/prod/shop.yaml)
     changed /config/shop/server/host (envs/prod/shop.yaml)
     changed /config/shop/server/port (base/shop.yaml)

@@ -1,6 +1,7 @@
 //! The commands that check or write the files of a repository.
 
 pub(super) mod capture;
+mod captured_secrets;
 pub(super) mod committed_files;
 pub(super) mod doubtful;
 pub(super) mod exported_files;

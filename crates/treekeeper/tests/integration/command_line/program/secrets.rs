@@ -169,9 +169,13 @@ fn secret_values_are_never_printed() {
         run(arguments, 0);
     }
     run(&["set", "/a", &format!("password='{CANARY}-three'")], 0);
-    for arguments in [&["capture", "-v", "--dry-run"][..], &["capture", "--json"]] {
+    for (arguments, status) in [
+        (&["capture", "-v"][..], 1),
+        (&["capture", "/a", "-v", "--dry-run"], 0),
+        (&["capture", "/a", "--json"], 0),
+    ] {
         let output = fixture.treekeeper.run_in(&fixture.repository.path(), arguments);
-        assert_silent("capture", &output.expect(0));
+        assert_silent("capture", &output.expect(status));
     }
     let file = fixture.treekeeper.file("f.zk", tree("four"));
     run(&["import", file.to_str().unwrap(), "--dry-run"], 0);

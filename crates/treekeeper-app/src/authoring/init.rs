@@ -128,7 +128,7 @@ impl Target {
     }
 
     /// Writes the files of the subtrees at `roots`, creates a git repository unless the directory is in one, and
-    /// stages the files. Returns warnings.
+    /// stages the files, except those that are to be encrypted. Returns warnings.
     ///
     /// # Errors
     /// Fails if a file exists or cannot be written, in which case no new file is left behind, or if git fails.
@@ -168,7 +168,9 @@ impl Target {
             .contains(&b'\r')
             .then(|| Committed::of(directory).stored(&file.path).ok());
         let settings = stored.flatten().unwrap_or(settings);
-        let written = repository.files.iter().chain(&own);
+        let is_to_encrypt = |name: &str| self.existing.as_ref().is_some_and(|it| it.is_encrypted(name));
+        let written = repository.files.iter().filter(|(name, _)| !is_to_encrypt(name));
+        let written = written.chain(&own);
         let mut files: Vec<_> = written.map(|(name, data)| (name.as_str(), &data[..])).collect();
         files.push((SETTINGS_FILE, &settings));
         files.sort_unstable_by_key(|(name, _)| *name);

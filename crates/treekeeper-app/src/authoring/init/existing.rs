@@ -185,13 +185,20 @@ impl ExistingRepository {
         warnings
     }
 
+    /// Returns whether a sync would try to decrypt a file of the last layer.
+    pub(super) fn is_encrypted(&self, file: &str) -> bool {
+        EncryptedFiles::of(&self.encrypted, &self.name_of(&self.directory.join(file))).is_some()
+    }
+
     /// Warns if a sync would try to decrypt a new file of the last layer.
     pub(super) fn encryption_warning(&self, file: &str) -> Option<String> {
-        let name = self.name_of(&self.directory.join(file));
-        EncryptedFiles::of(&self.encrypted, &name)?;
+        if !self.is_encrypted(file) {
+            return None;
+        }
         Some(format!(
-            "{} matches an [[encrypted]] rule: encrypt it in place, and `git add` it again before you commit",
-            printable(&name)
+            "{} matches an [[encrypted]] rule, so it is not staged: encrypt it in place, and `git add` it \
+             before you commit",
+            printable(&self.name_of(&self.directory.join(file)))
         ))
     }
 

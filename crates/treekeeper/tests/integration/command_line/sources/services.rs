@@ -380,9 +380,22 @@ fn added_service_gets_the_settings_of_a_lower_layer_and_the_advice_to_encrypt() 
 
     let output = said(&fixture, "init --add /config/till", 0);
     assert!(
-        output.contains("prod/services/till.yaml matches an [[encrypted]] rule"),
+        output.contains("prod/services/till.yaml matches an [[encrypted]] rule, so it is not staged"),
         "{output}"
     );
+    assert_eq!(
+        fixture
+            .repository
+            .git(&["status", "--porcelain", "--untracked-files"]),
+        "A  prod/treekeeper.toml\n?? prod/services/till.yaml"
+    );
+    let blob = fixture
+        .repository
+        .git(&["hash-object", "prod/services/till.yaml"]);
+    let objects = fixture
+        .repository
+        .git(&["cat-file", "--batch-all-objects", "--batch-check"]);
+    assert!(!objects.contains(blob.trim()), "git has stored the plaintext");
     let written = std::fs::read_to_string(fixture.repository.path().join("prod/treekeeper.toml")).unwrap();
     for line in [
         "from = \"services\"",

@@ -6,11 +6,12 @@ use treekeeper_model::printable_json;
 use treekeeper_sync::solr::SCHEMA_FILES;
 use treekeeper_sync::solr::layout::{CONF, CONFIG_FILE};
 
-/// The most configsets that get a mount each; more would bury the error.
-const OWN_MOUNTS_MAX: usize = 10;
 /// The most neighbors of configsets that a shared mount lists in `ignore`.
 const IGNORED_MAX: usize = 8;
 const SPRING_FILES: [&str; 3] = ["application.yml", "application.yaml", "application.properties"];
+/// The directories whose Spring files are one application's built-in settings, which can have its passwords.
+const BUILD_DIRECTORIES: [&str; 2] = ["src", "target"];
+const ON_DRIFT: &str = "on_drift = \"never-overwrite\"\n";
 const XML_RULE: &str = "[[validate]]\npaths = [\"/configs/**/*.xml\"]\nformat = \"xml\"\n";
 
 /// Returns a repository file that mounts the Solr configsets and Spring files among `files`, if there are any.
@@ -18,8 +19,6 @@ pub fn first_mounts(files: &[String]) -> Option<String> {
     let configsets = configsets(files);
     let mut sections = solr_mounts(&configsets, files);
 
-    // Beside configsets, Spring files in a source tree are an application's built-in defaults.
-    let is_built_in = |file: &str| !configsets.is_empty() && file.split('/').any(|part| part == "src");
     let spring_files = files
         .iter()
         .filter(|file| SPRING_FILES.contains(&split(file).1) && !is_built_in(file));
@@ -27,17 +26,43 @@ pub fn first_mounts(files: &[String]) -> Option<String> {
         let profiles = "profiles = []  # the active Spring profiles\n";
         let directory = split(file).0;
         // Spring reads no JSON, so such files are other data.
-        let json = files
-            .iter()
-            .find(|file| split(file).0 == directory && file.ends_with(".json"));
-        let ignored = ignore(json.map(|_| "*.json".to_owned()).into_iter());
+        let beside = files.iter().filter(|file| split(file).0 == directory);
+        let json = beside.clone().find(|file| file.ends_with(".json"));
+        let json = json.map(|_| "*.json".to_owned());
+        let ignored = ignore(json.into_iter().chain(private_files(directory, beside)));
         sections.push(mount("/config", directory, "leaves") + &ignored + profiles);
     }
 
     if !configsets.is_empty() {
         sections.push(XML_RULE.to_owned());
     }
-    (!sections.is_empty()).then(|| sections.join("\n"))
+    (!sections.is_empty()).then(|| format!("{ON_DRIFT}\n{}", sections.join("\n")))
+}
+
+/// Returns an `ignore` pattern for each of these files below `from` that is not meant for the cluster's clients.
+fn private_files<'a>(from: &str, files: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let private = files.filter(|file| is_built_in(file) || is_compose_file(file));
+    let inside = private.filter_map(|file| below(from, file));
+    inside.map(|file| format!("/{file}")).collect()
+}
+
+/// Returns whether a file has Spring settings that are built into an application.
+fn is_built_in(file: &str) -> bool {
+    let (directory, name) = split(file);
+    let is_spring = ["application", "bootstrap"]
+        .iter()
+        .any(|start| name.starts_with(start))
+        && [".yml", ".yaml", ".properties"]
+            .iter()
+            .any(|end| name.ends_with(end));
+    is_spring && directory.split('/').any(|part| BUILD_DIRECTORIES.contains(&part))
+}
+
+/// Returns whether a file is named like `compose.yaml` or `docker-compose.prod.yml`.
+fn is_compose_file(file: &str) -> bool {
+    let name = split(file).1.to_ascii_lowercase();
+    let stem = name.strip_suffix(".yml").or(name.strip_suffix(".yaml"));
+    stem.is_some_and(|stem| stem.split(['.', '-', '_']).any(|word| word == "compose"))
 }
 
 /// Returns the outermost directories that have a `solrconfig.xml` or a schema.
@@ -82,6 +107,9 @@ fn solr_mounts(configsets: &[&str], files: &[String]) -> Vec<String> {
         .filter_map(|(family, names)| Some((*family, names, neighbors(*family, names, files)?)))
         .max_by_key(|(_, names, _)| names.len());
 
+    let is_shared = |directory: &str| shared.as_ref().is_some_and(|it| it.0 == place_of(directory).0);
+    let (members, others): (Vec<&str>, Vec<&str>) = configsets.iter().partition(|it| is_shared(it));
+
     let mut mounts = Vec::new();
     let mut taken = BTreeSet::new();
     if let Some((family, names, ignored)) = &shared {
@@ -95,12 +123,12 @@ fn solr_mounts(configsets: &[&str], files: &[String]) -> Vec<String> {
             .iter()
             .copied()
             .chain(Some("_default").filter(|it| !names.contains(it)));
-        mounts.push(text + &ignore(ignored.map(|name| format!("/{name}"))));
+        let is_mounted = |file: &&String| members.iter().any(|member| below(member, file).is_some());
+        let private = private_files(family.parent, files.iter().filter(is_mounted));
+        mounts.push(text + &ignore(ignored.map(|name| format!("/{name}")).chain(private)));
     }
 
-    let is_shared = |directory: &str| shared.as_ref().is_some_and(|it| it.0 == place_of(directory).0);
-    let others = Vec::from_iter(configsets.iter().filter(|directory| !is_shared(directory)));
-    for directory in others.iter().take(OWN_MOUNTS_MAX) {
+    for directory in others {
         let name = match place_of(directory).1 {
             "." => "NAME",
             name => name,
@@ -108,17 +136,13 @@ fn solr_mounts(configsets: &[&str], files: &[String]) -> Vec<String> {
         let numbered = (2..).map(|number| format!("{name}-{number}"));
         let mut names = std::iter::once(name.to_owned()).chain(numbered);
         let name = names.find(|name| taken.insert(name.clone())).unwrap_or_default();
-        let mut text = mount(&format!("/configs/{name}"), directory, "files");
-        if **directory == "." {
-            text += &ignore([".*", "*.md", "/treekeeper.toml"].map(str::to_owned).into_iter());
+        let mut ignored = Vec::new();
+        if directory == "." {
+            ignored.extend([".*", "*.md", "/treekeeper.toml"].map(str::to_owned));
         }
-        mounts.push(text);
-    }
-    if others.len() > OWN_MOUNTS_MAX {
-        mounts.push(format!(
-            "# Add a mount for each other configset ({}).\n",
-            others.len() - OWN_MOUNTS_MAX
-        ));
+        let inside = files.iter().filter(|file| below(directory, file).is_some());
+        ignored.extend(private_files(directory, inside));
+        mounts.push(mount(&format!("/configs/{name}"), directory, "files") + &ignore(ignored.into_iter()));
     }
     mounts
 }
@@ -133,11 +157,8 @@ fn neighbors<'a>(
         return None;
     }
     let mut neighbors = BTreeSet::new();
-    for below in files
-        .iter()
-        .filter_map(|file| file.strip_prefix(family.parent)?.strip_prefix('/'))
-    {
-        let (entry, rest) = below.split_once('/').unwrap_or((below, ""));
+    for inside in files.iter().filter_map(|file| below(family.parent, file)) {
+        let (entry, rest) = inside.split_once('/').unwrap_or((inside, ""));
         let is_taken = !family.has_conf || rest == CONFIG_FILE || rest.split('/').next() == Some(CONF);
         if is_taken && !names.contains(entry) {
             neighbors.insert(entry);
@@ -170,4 +191,12 @@ fn quoted(text: &str) -> String {
 /// Splits a path into its directory, which is `.` at the top, and its name.
 fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or((".", path))
+}
+
+/// Returns the path of a file relative to a directory; `None` if the file is elsewhere.
+fn below<'a>(directory: &str, file: &'a str) -> Option<&'a str> {
+    if directory == "." {
+        return Some(file);
+    }
+    file.strip_prefix(directory)?.strip_prefix('/')
 }

@@ -42,6 +42,8 @@ fn suggestion(names: &[&str]) -> String {
 #[test]
 fn configsets_in_one_directory_share_a_mount() {
     assert_snapshot!(suggestion(&["solr/shop/solrconfig.xml", "solr/logs/schema.xml", "solr/solr.xml"]), @r#"
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/configs"
     from = "solr"
@@ -61,6 +63,8 @@ fn configsets_in_one_directory_share_a_mount() {
         "app/src/main/resources/application.yml",
         "test/shop/solrconfig.xml",
     ]), @r#"
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/configs"
     from = "app/solr"
@@ -84,6 +88,8 @@ fn configsets_in_one_directory_share_a_mount() {
 #[test]
 fn configsets_at_the_top_get_their_own_mounts() {
     assert_snapshot!(suggestion(&["shop \"1\"/solrconfig.xml", "solr/conf/solrconfig.xml", "pom.xml"]), @r#"
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/configs/shop \"1\""
     from = "shop \"1\""
@@ -101,6 +107,8 @@ fn configsets_at_the_top_get_their_own_mounts() {
     /configs /configs/shop /configs/shop /configs/solr /configs/solr/solrconfig.xml
     "#);
     assert_snapshot!(suggestion(&["solrconfig.xml", "lang/schema.xml", "README.md"]), @r#"
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/configs/NAME"
     from = "."
@@ -118,6 +126,8 @@ fn configsets_at_the_top_get_their_own_mounts() {
 #[test]
 fn spring_files_are_mounted_as_leaves() {
     assert_snapshot!(suggestion(&["application.yml", "shop.yml", "data.json", "old/application.yml"]), @r#"
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/config"
     from = "."
@@ -127,6 +137,56 @@ fn spring_files_are_mounted_as_leaves() {
 
     /config /config/application /config/application/port /config/shop /config/shop/port
     "#);
+}
+
+#[test]
+fn every_configset_gets_a_mount() {
+    let files = Vec::from_iter((0..30).map(|number| format!("app-{number}/conf/solrconfig.xml")));
+    let said = suggestion(&Vec::from_iter(files.iter().map(String::as_str)));
+    assert_eq!(said.matches("[[mount]]").count(), 30, "{said}");
+    assert_eq!(said.matches("/solrconfig.xml").count(), 30, "{said}");
+}
+
+#[test]
+fn compose_files_and_built_in_spring_files_are_never_mounted() {
+    assert_snapshot!(suggestion(&[
+        "src/application.yml",
+        "target/application.yml",
+        "ops/config/application.yml",
+        "ops/config/composer.yml",
+        "ops/config/compose.yml",
+        "ops/config/docker-compose.prod.yml",
+    ]), @r#"
+    on_drift = "never-overwrite"
+
+    [[mount]]
+    at = "/config"
+    from = "ops/config"
+    layout = "leaves"
+    ignore = ["/compose.yml", "/docker-compose.prod.yml"]
+    profiles = []  # the active Spring profiles
+
+    /config /config/application /config/application/port /config/composer /config/composer/port
+    "#);
+    for names in [
+        [
+            "solrconfig.xml",
+            "docker-compose.yml",
+            "src/main/resources/application.yml",
+        ],
+        [
+            "src/shop/conf/solrconfig.xml",
+            "src/shop/conf/compose.yml",
+            "src/shop/conf/bootstrap-prod.yml",
+        ],
+    ] {
+        let said = suggestion(&names);
+        let znodes = said.lines().next_back().unwrap();
+        assert!(
+            znodes.ends_with("/solrconfig.xml") && !znodes.contains(".yml"),
+            "{said}"
+        );
+    }
 }
 
 #[test]
@@ -144,6 +204,11 @@ fn other_directories_are_told_of_tree_files_and_mounts() {
     error[TK1210]: no tree files in .
     hint: pass a directory that has tree files (*.zk or *.zkx, in lowercase), or a treekeeper.toml that mounts ordinary files
     ");
+    let built_in = [
+        "server/src/main/resources/application.yml",
+        "target/classes/application.yml",
+    ];
+    assert_eq!(hint(&built_in.map(|name| (name, ""))), plain);
     assert_eq!(
         hint(&[("solr/shop/solrconfig.xml", ""), ("zk/treekeeper.toml", "")]),
         plain

@@ -58,6 +58,16 @@ pub fn cannot_write(path: &Path, error: &std::io::Error) -> Failed {
 }
 
 impl Rendered {
+    /// Returns whether the content may depend on decrypted data. A template need not use all of its subtree.
+    pub fn is_secret(&self, sources: &Sources) -> bool {
+        let from = &self.settings.from;
+        let without_secrets = || {
+            let format = self.settings.format().ok()?;
+            render(&sources.blanked.get(from)?.content(), &format).ok()
+        };
+        sources.holds_plaintext(from) && without_secrets().as_ref() != Some(&self.bytes)
+    }
+
     /// Returns whether the file on the disk is absent, or has other content or another mode than is configured.
     pub fn differs(&self) -> bool {
         let FileSettings { path, mode, .. } = &self.settings;

@@ -5,6 +5,7 @@
 
 mod command;
 mod destination;
+mod exposure;
 mod files;
 mod leftover;
 mod machine;

@@ -16,6 +16,7 @@ use treekeeper_sync::convergence::{AgentStep, Rest};
 use treekeeper_sync::exchange::{read_carried, watch_hosts};
 
 use super::destination::{Destination, writable_directory};
+use super::exposure;
 use super::files::{self, Rendered, cannot_write};
 use super::run_directory::convergence_in;
 use super::sources::{Sources, SourcesError};
@@ -169,6 +170,8 @@ async fn preview_on(
         };
         match step {
             AgentStep::Deploy(version) => {
+                let checked = exposure::check(&files, &sources, &Sources::kept(&settings.run_directory));
+                checked.map_err(|failed| Problem::error(failed.message))?;
                 preview.deploys = Some(ClusterVersion::from_value(&version).to_string());
             }
             AgentStep::Rest(why) => preview.held = why.hindrance(),

@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use treekeeper_app::files::private_file::replace;
 use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_app::zk::{self, ReadMethod, Session, ZkError};
-use treekeeper_model::cluster::STATE_PATH;
+use treekeeper_model::cluster::{ClusterState, STATE_PATH, StateReading};
 use treekeeper_model::links::KnownZnodes;
-use treekeeper_model::{DataVersion, SecretPaths, ZnodePath};
+use treekeeper_model::{DataVersion, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
 use treekeeper_sync::convergence::Failed;
-use treekeeper_sync::convergence::content::{Subtree, linked, property_links};
+use treekeeper_sync::convergence::content::{Linked, Subtree, linked, property_links};
 use treekeeper_sync::exchange::{Client, is_asked_for};
 use treekeeper_sync::operation::Scope;
 
@@ -28,6 +28,24 @@ pub struct Sources {
     /// The subtrees that are known to hold no decrypted data.
     #[serde(default)]
     plain: BTreeSet<ZnodePath>,
+    /// The files that a deploy has given decrypted data; `None` if an earlier release has stored the subtrees.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_files: Option<BTreeSet<PathBuf>>,
+    /// The subtrees with decrypted data as they would be without it, as far as that is known.
+    #[serde(skip)]
+    pub blanked: BTreeMap<ZnodePath, Subtree>,
+    /// Whether a rollback has chosen the tree.
+    #[serde(skip)]
+    pub is_rolled_back: bool,
+}
+
+/// A subtree that was read.
+struct FoundSubtree {
+    subtree: Subtree,
+    /// Whether it may hold decrypted data.
+    is_secret: bool,
+    /// The subtree without its decrypted data, if it is known to have any.
+    blanked: Option<Subtree>,
 }
 
 /// Why subtrees were not read.
@@ -66,6 +84,14 @@ impl Sources {
         self.subtrees.keys().any(|from| self.holds_plaintext(from))
     }
 
+    /// Returns whether a deploy has given a file decrypted data.
+    pub fn is_secret_file(&self, file: &FileSettings) -> bool {
+        match &self.secret_files {
+            Some(paths) => paths.contains(&file.path),
+            None => self.subtrees.contains_key(&file.from) && self.holds_plaintext(&file.from),
+        }
+    }
+
     /// Stores the sources, readable only by this user.
     ///
     /// # Errors
@@ -102,12 +128,18 @@ impl Sources {
         }
 
         // The generation counts the syncs that wrote. It is `None` if the state is absent or unreadable.
-        read.generation = generation(session).await?;
+        let state = state_data(session).await?;
+        read.generation = generation(&state);
         let has_moved = read.generation.is_some() && read.generation != self.generation;
         let wanted: BTreeSet<&ZnodePath> = files.iter().map(|file| &file.from).collect();
         if !has_moved && wanted.iter().copied().eq(self.subtrees.keys()) {
             return Ok(None);
         }
+
+        let state = StateReading::new(&state, DataVersion(0), Zxid(0));
+        read.is_rolled_back = state.state().is_some_and(ClusterState::is_rolled_back);
+        let secret_files = files.iter().filter(|file| self.is_secret_file(file));
+        read.secret_files = Some(secret_files.map(|file| file.path.clone()).collect());
 
         // The state lists the znodes with decrypted data. Only a subtree without any is marked `plain`.
         let decrypted = zk::decrypted_below(session, "").await?;
@@ -117,14 +149,21 @@ impl Sources {
                 continue;
             }
             let found = match self.subtrees.get(&file.from) {
-                Some(known) if !has_moved => Ok((known.clone(), self.holds_plaintext(&file.from))),
+                Some(known) if !has_moved => Ok(FoundSubtree {
+                    subtree: known.clone(),
+                    is_secret: self.holds_plaintext(&file.from),
+                    blanked: None,
+                }),
                 _ => subtree(session, &file.from, decrypted.as_ref()).await?,
             };
             match found {
-                Ok((found, is_secret)) => {
-                    read.subtrees.insert(file.from.clone(), found);
-                    if !is_secret {
+                Ok(found) => {
+                    read.subtrees.insert(file.from.clone(), found.subtree);
+                    if !found.is_secret {
                         read.plain.insert(file.from.clone());
+                    }
+                    if let Some(blanked) = found.blanked {
+                        read.blanked.insert(file.from.clone(), blanked);
                     }
                 }
                 Err(why) => failed = failed.or(Some(file.cannot_render(&why))),
@@ -132,7 +171,9 @@ impl Sources {
         }
 
         // This check precedes any failure, which a concurrent sync may have caused.
-        if generation(session).await? != read.generation || !is_asked_for(session, hosts, at).await? {
+        if generation(&state_data(session).await?) != read.generation
+            || !is_asked_for(session, hosts, at).await?
+        {
             return Err(SourcesError::Overtaken);
         }
 
@@ -141,28 +182,33 @@ impl Sources {
     }
 }
 
-async fn generation(session: &Session) -> Result<Option<u64>, ZkError> {
+/// Returns the data of the state znode; empty if it is absent or may not be read.
+async fn state_data(session: &Session) -> Result<Vec<u8>, ZkError> {
     let node = session.get_permitted(STATE_PATH).await?;
-    let state = node.and_then(|node| serde_json::from_slice::<serde_json::Value>(&node.data).ok());
-    Ok(state.and_then(|state| state["generation"].as_u64()))
+    Ok(node.map(|node| node.data.to_vec()).unwrap_or_default())
 }
 
-/// Reads one subtree and returns it with whether it may hold decrypted data, or returns why it is unusable. `decrypted`
-/// is `None` if the state cannot be read.
+fn generation(state: &[u8]) -> Option<u64> {
+    serde_json::from_slice::<serde_json::Value>(state).ok()?["generation"].as_u64()
+}
+
+/// Reads one subtree, or returns why it is unusable. `decrypted` is `None` if the state cannot be read.
 async fn subtree(
     session: &Session,
     from: &ZnodePath,
     decrypted: Option<&SecretPaths>,
-) -> Result<Result<(Subtree, bool), String>, ZkError> {
+) -> Result<Result<FoundSubtree, String>, ZkError> {
     let scope = Scope::new(vec![from.clone()], Vec::new());
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
     let links = property_links(&tree, from);
-    let mut has_plaintext = decrypted.is_some_and(|it| it.has_any_within(from));
+    let mut has_secret_link = false;
     let follow = |known: &KnownZnodes| {
-        has_plaintext |= decrypted.is_some_and(|it| known.has_any_of(it));
+        has_secret_link |= decrypted.is_some_and(|it| known.has_any_of(it));
         linked(&links, known)
     };
-    let linked = match zk::read_links(session, follow).await? {
+    let linked = zk::read_links(session, follow).await?;
+    let has_plaintext = has_secret_link || decrypted.is_some_and(|it| it.has_any_within(from));
+    let linked = match linked {
         Ok(linked) => linked,
         Err(_) if has_plaintext => {
             return Ok(Err(format!(
@@ -171,6 +217,28 @@ async fn subtree(
         }
         Err(error) => return Ok(Err(error.to_string())),
     };
-    let subtree = Subtree::of(&tree, from, &linked).map_err(|error| error.to_string());
-    Ok(subtree.map(|subtree| (subtree, has_plaintext || decrypted.is_none())))
+    let subtree = match Subtree::of(&tree, from, &linked) {
+        Ok(subtree) => subtree,
+        Err(error) => return Ok(Err(error.to_string())),
+    };
+
+    let mut blanked = None;
+    if has_plaintext && let Some(decrypted) = decrypted {
+        let plain_links = if has_secret_link { Linked::new() } else { linked };
+        blanked = Subtree::of(&without_data(tree, decrypted), from, &plain_links).ok();
+    }
+    Ok(Ok(FoundSubtree {
+        subtree,
+        is_secret: has_plaintext || decrypted.is_none(),
+        blanked,
+    }))
+}
+
+/// Returns a tree in which these znodes are empty.
+fn without_data(mut tree: LiveTree, paths: &SecretPaths) -> LiveTree {
+    let secret = Vec::from_iter(tree.walk().filter(|id| paths.has(&tree.path(*id))));
+    for id in secret {
+        tree.content_mut(id).data = SharedBytes::default();
+    }
+    tree
 }

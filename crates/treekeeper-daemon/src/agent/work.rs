@@ -7,10 +7,10 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_model::{ClusterVersion, Value, write_json};
 use treekeeper_sync::convergence::Failed;
 
-use super::Agent;
 use super::command::{self, CommandSpec, GRACE};
 use super::files::{self, Rendered};
 use super::sources::Sources;
+use super::{Agent, exposure};
 
 /// The JSON document that commands read from standard input.
 #[derive(Serialize)]
@@ -49,13 +49,18 @@ impl Agent {
     /// Renders the files of a version, and returns the work that deploys it.
     pub(super) fn work(
         &self,
-        sources: Sources,
+        mut sources: Sources,
         version: &Value,
         previous: Option<&Value>,
     ) -> Result<Work, Failed> {
+        let files = files::rendered(&self.settings.files, &sources)?;
+        if !files.is_empty() {
+            sources.secret_files = Some(exposure::check(&files, &sources, &self.upkeep.sources)?);
+        }
+
         Ok(Work {
             version: ClusterVersion::from_value(version).short(),
-            files: files::rendered(&self.settings.files, &sources)?,
+            files,
             order: self.order(version, previous, &sources),
             sources,
             deploy: self.settings.deploy.clone(),

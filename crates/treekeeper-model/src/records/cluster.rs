@@ -340,12 +340,7 @@ impl ClusterReading {
 
     /// Returns whether a rollback has chosen the deployed commit.
     pub fn is_rolled_back(&self) -> bool {
-        self.state.state().is_some_and(|state| {
-            let pinned = state.pinned.iter().map(|pin| &pin.commit);
-            pinned
-                .chain(&state.rollback_target)
-                .any(|target| Some(target) == state.commit.as_ref())
-        })
+        self.state.state().is_some_and(ClusterState::is_rolled_back)
     }
 
     /// Returns the note of the current stop. A stop that an agent or another tool raised has no note, even if the state

@@ -388,6 +388,14 @@ impl ClusterState {
         }
     }
 
+    /// Returns whether a rollback has chosen the deployed commit.
+    pub fn is_rolled_back(&self) -> bool {
+        let pinned = self.pinned.iter().map(|pin| &pin.commit);
+        pinned
+            .chain(&self.rollback_target)
+            .any(|target| Some(target) == self.commit.as_ref())
+    }
+
     /// Returns the deployment that the rollback to the deployed commit has undone.
     pub fn undone_deployment(&self) -> Option<&UndoneDeployment> {
         let undone = self.undone.as_ref()?;

@@ -63,6 +63,17 @@ impl ClusterStatus {
         }
     }
 
+    /// Returns the status without the values that its refusals quote, for a reader who may not see the data of znodes.
+    #[must_use]
+    pub fn without_data(&self) -> ClusterStatus {
+        self.amended(|known| {
+            let rollback = known.rollback.iter_mut().map(|plan| &mut plan.attempt);
+            for attempt in known.poll.iter_mut().chain(rollback) {
+                Arc::make_mut(attempt).remove_data();
+            }
+        })
+    }
+
     /// Returns the next steps, the safest first.
     pub fn steps(&self) -> Vec<Step> {
         next::steps(&self.conditions)

@@ -12,7 +12,7 @@ use treekeeper_app::{Problem, settings};
 
 use super::Log;
 use crate::notifier::{NotifierSettings, notify};
-use crate::supervisor::{Cluster, Daemon, Handle, Reader, Settings};
+use crate::supervisor::{Cluster, Daemon, Disclosure, Handle, Reader, Settings};
 
 /// The same stack size as the main thread's.
 const STACK_BYTES: usize = 8 * 1024 * 1024;
@@ -99,12 +99,13 @@ impl Running {
     }
 
     /// Returns the HTTP server's view of the cluster, with a new reader.
-    pub(super) fn served(&self, settings: &settings::Settings) -> Arc<Cluster> {
+    pub(super) fn served(&self, settings: &settings::Settings, disclosure: Disclosure) -> Arc<Cluster> {
+        let handle = self.handle.disclosing(disclosure);
         Arc::new(Cluster {
             name: settings.cluster_name(),
             stage: settings.stage().map(|stage| stage.name.clone()),
-            handle: self.handle.clone(),
-            reader: Arc::new(Reader::new(&self.handle, self.cache.clone())),
+            reader: Arc::new(Reader::new(&handle, self.cache.clone())),
+            handle,
         })
     }
 }

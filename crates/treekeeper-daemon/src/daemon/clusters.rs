@@ -57,7 +57,7 @@ impl<'a> Clusters<'a> {
                     self.running.insert(name.clone(), running);
                 }
             }
-            clusters.push(self.running[&name].served(cluster));
+            clusters.push(self.running[&name].served(cluster, configured.disclosure));
             names.push(name);
         }
 

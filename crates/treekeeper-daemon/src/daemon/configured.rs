@@ -17,7 +17,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use crate::notifier::NotifierSettings;
 use crate::server::{Followed, HookSecrets, Hooks, Oidc, Tls};
-use crate::supervisor::{Membership, Peers, Promoter, Settings, Source};
+use crate::supervisor::{Disclosure, Membership, Peers, Promoter, Settings, Source};
 
 /// The configuration with the flags of `serve` applied.
 #[derive(Clone, Debug)]
@@ -35,6 +35,7 @@ pub struct LoadedConfiguration {
     pub(super) listen: SocketAddr,
     pub(super) serve: ServeSettings,
     pub(super) tokens: Tokens,
+    pub(super) disclosure: Disclosure,
     pub(super) oidc: Option<Arc<Oidc>>,
     pub(super) tls: Option<Tls>,
     pub(super) hooks: Hooks,
@@ -86,7 +87,7 @@ impl LoadedConfiguration {
             );
             read.map_err(|problem| fleet.of_cluster(settings, problem))
         };
-        let clusters = fleet
+        let clusters: Vec<(Settings, NotifierSettings)> = fleet
             .clusters
             .iter()
             .zip(&repositories)
@@ -97,6 +98,7 @@ impl LoadedConfiguration {
         let tokens = serve.tokens()?;
         Ok(LoadedConfiguration {
             listen: serve.address(&tokens)?,
+            disclosure: disclosure(&clusters, &tokens),
             oidc: fleet.shared.oidc()?.map(Oidc::new).map(Arc::new),
             tls: certificate(&serve)?,
             sources: sources.into_values().collect(),
@@ -107,6 +109,18 @@ impl LoadedConfiguration {
             promoter,
             clusters,
         })
+    }
+}
+
+/// Returns the limit for all clusters: one cluster's pages can show facts that were read from another.
+fn disclosure(clusters: &[(Settings, NotifierSettings)], tokens: &Tokens) -> Disclosure {
+    let has_credentials = clusters
+        .iter()
+        .any(|(cluster, _)| cluster.syncer.connection.is_authenticated());
+    if has_credentials && !tokens.are_required() {
+        Disclosure::StatusOnly
+    } else {
+        Disclosure::Everything
     }
 }
 

@@ -90,6 +90,7 @@ pub(super) fn server_config(configured: &LoadedConfiguration, fleet: Arc<Fleet>)
     ServerConfig {
         title: configured.configuration.fleet.shared.cluster_name(),
         tokens: configured.tokens.clone(),
+        disclosure: configured.disclosure,
         oidc: configured.oidc.clone(),
         tls: configured.tls.clone(),
         hosts: serve.hosts.clone(),

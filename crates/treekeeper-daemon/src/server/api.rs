@@ -25,7 +25,7 @@ use treekeeper_sync::operation::Failure;
 use treekeeper_sync::plan::Style;
 
 use super::form::fields;
-use super::gate::Caller;
+use super::gate::{Caller, withheld};
 use super::{RequestContext, answer};
 
 /// The maximum size of a response.
@@ -87,6 +87,10 @@ pub(super) async fn output(
     let Some((query, view, reader)) = parsed else {
         return bad_request("this daemon does not support the command or one of its options");
     };
+
+    if !context.disclosure().allows(&query) {
+        return withheld();
+    }
 
     // A checked plan sends transactions to ZooKeeper. They cannot commit, but a viewer may not send them.
     let role = if query.checks_on_server() {

@@ -25,6 +25,7 @@ use super::oidc::Rejection;
 use super::prefix::ClusterPath;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
+use crate::supervisor::Disclosure;
 
 /// The largest body of a request.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
@@ -89,6 +90,45 @@ impl RouteScope {
     }
 }
 
+/// The content of a route's responses to viewers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RouteContent {
+    /// No data of any znode.
+    Status,
+    /// Possibly the data of znodes, or messages that quote it.
+    Data,
+}
+
+impl RouteContent {
+    /// Returns the content of a route. A route that is not listed here counts as showing data.
+    pub(super) fn of(path: &str) -> RouteContent {
+        const STATUS: [&str; 15] = [
+            "/",
+            "/fleet",
+            "/history",
+            "/metrics",
+            "/refresh",
+            // These forms have the command that stops the cluster, and no plan.
+            "/orders/stop",
+            "/fleet/stop",
+            "/api/v1/status",
+            "/api/v1/fleet",
+            "/api/v1/fleet/commit",
+            "/api/v1/history",
+            "/api/v1/lock",
+            "/api/v1/events",
+            "/api/v1/openapi.json",
+            // This route judges each query by itself.
+            "/api/v1/output",
+        ];
+        if STATUS.contains(&path) {
+            RouteContent::Status
+        } else {
+            RouteContent::Data
+        }
+    }
+}
+
 /// The address that a request comes from.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer(pub(super) IpAddr);
@@ -124,7 +164,7 @@ impl Caller {
 
 /// Checks a request against the route's access policy and the limits, and then runs the route.
 pub(super) async fn admit(
-    State((policy, scope)): State<(AccessPolicy, RouteScope)>,
+    State((policy, scope, content)): State<(AccessPolicy, RouteScope, RouteContent)>,
     Extension(context): Extension<Arc<RequestContext>>,
     request: Request,
     next: Next,
@@ -160,15 +200,18 @@ pub(super) async fn admit(
     } else {
         ANSWER_MAX
     };
+    let is_for_viewers = matches!(
+        policy,
+        AccessPolicy::Readers | AccessPolicy::Form(_) | AccessPolicy::May(_)
+    );
+    let is_withheld = is_for_viewers && content == RouteContent::Data && context.shows_only_status();
     let mut response = match with_body(request).await {
+        Ok(_) if is_withheld => withheld(),
         Ok(request) => with_timeout_and_recovery(next.run(request), limit, outage).await,
         Err(refused) => refused,
     };
 
-    if matches!(
-        policy,
-        AccessPolicy::Readers | AccessPolicy::Form(_) | AccessPolicy::May(_)
-    ) {
+    if is_for_viewers {
         let role = HeaderValue::from_static(caller.role().into_str());
         response.headers_mut().insert(ROLE_HEADER, role);
         // The caller may read, so an error page can include the navigation.
@@ -397,7 +440,17 @@ const WRONG: &str = "invalid token";
 fn unauthorized(reason: &str) -> Response {
     let hint = "send a token as `Authorization: Bearer TOKEN`; the daemon's administrator can create a token \
                 with `token new`";
-    let mut response = answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint));
+    challenged(answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint)))
+}
+
+/// Returns the response of a daemon that shows only the status to a request for more.
+pub(super) fn withheld() -> Response {
+    challenged(answer::problem(&Disclosure::refusal()))
+}
+
+/// Turns a refusal into a request for a token.
+fn challenged(mut response: Response) -> Response {
+    *response.status_mut() = StatusCode::UNAUTHORIZED;
     let scheme = HeaderValue::from_static("Bearer realm=\"treekeeper\"");
     response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
     response

@@ -137,10 +137,12 @@ pub(super) fn identity(context: &RequestContext, headers: &HeaderMap, prefix: &P
 /// Returns the sign-in page with an error.
 pub(super) fn page(context: &RequestContext, status: StatusCode, wrong: &str, next: &str) -> Response {
     let needs_proxy = !context.address.ip().is_loopback() && context.server_config.borrow().tls.is_none();
+    let mut frame = Frame::bare("Sign in");
+    frame.shows_only_status = context.shows_only_status();
     show(
         status,
         &Login {
-            frame: Frame::bare("Sign in"),
+            frame,
             wrong: wrong.to_owned(),
             sign_on: context
                 .oidc()

@@ -53,7 +53,7 @@ use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_sync::access::Tokens;
 use write_timeout::WriteTimeout;
 
-use crate::supervisor::{Changes, Cluster, Fleet, Handle, Reader};
+use crate::supervisor::{Changes, Cluster, Disclosure, Fleet, Handle, Reader};
 
 pub use hook::{Followed, HookRules, HookSecrets, Hooks};
 pub use oidc::Oidc;
@@ -79,6 +79,8 @@ pub struct ServerConfig {
     pub title: String,
     /// The accepted tokens and their holders.
     pub tokens: Tokens,
+    /// The limit on what callers see.
+    pub disclosure: Disclosure,
     /// Single sign-on, if it is configured.
     pub oidc: Option<Arc<Oidc>>,
     /// The host names that are accepted in addition to the listen address.
@@ -184,6 +186,14 @@ impl Server {
             requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
             mistakes: Limiter::new(MISTAKES_MAX, Duration::from_secs(60)),
         }
+    }
+
+    fn disclosure(&self) -> Disclosure {
+        self.server_config.borrow().disclosure
+    }
+
+    fn shows_only_status(&self) -> bool {
+        self.disclosure() == Disclosure::StatusOnly
     }
 
     fn oidc(&self) -> Option<Arc<Oidc>> {

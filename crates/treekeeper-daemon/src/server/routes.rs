@@ -10,7 +10,7 @@ use axum::routing::{MethodRouter, any, get, post};
 use axum::{Extension, Router, middleware};
 use treekeeper_sync::access::Role;
 
-use super::gate::{AccessPolicy, Caller, RouteScope, admit};
+use super::gate::{AccessPolicy, Caller, RouteContent, RouteScope, admit};
 use super::metrics::{self, MetricSources};
 use super::pages::fleet_actions::FORMS;
 use super::pages::orders::ACTION_FORMS;
@@ -92,17 +92,20 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
 
 /// Returns all routes behind their gates.
 pub(super) fn routes(context: &Arc<Server>) -> Router {
-    let gate = |policy, scope| middleware::from_fn_with_state((policy, scope), admit);
+    let gate = |policy, scope, content| middleware::from_fn_with_state((policy, scope, content), admit);
     let mut router = Router::new();
     for (path, policy, methods) in table() {
         let counted = middleware::from_fn_with_state((Arc::clone(context), path), count);
-        router = router.route(
-            path,
-            methods.layer(gate(policy, RouteScope::of(path))).layer(counted),
-        );
+        let gated = methods.layer(gate(policy, RouteScope::of(path), RouteContent::of(path)));
+        router = router.route(path, gated.layer(counted));
     }
+    let viewers = gate(
+        AccessPolicy::May(Role::Viewer),
+        RouteScope::Fleet,
+        RouteContent::Status,
+    );
     let router = router
-        .fallback_service(any(nothing).layer(gate(AccessPolicy::May(Role::Viewer), RouteScope::Fleet)))
+        .fallback_service(any(nothing).layer(viewers))
         .layer(middleware::from_fn(for_people))
         .layer(middleware::map_response(hardened));
     // A layer on the router itself would run only after routing.

@@ -21,7 +21,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
-use super::{DaemonMetrics, PendingAction, Settings, Submitted};
+use super::{DaemonMetrics, Disclosure, PendingAction, Settings, Submitted};
 
 /// How long the daemon may go without a heartbeat.
 const SILENT_MAX: Duration = Duration::from_secs(60);
@@ -82,9 +82,19 @@ pub struct Handle {
     pub(super) settings: watch::Sender<Settings>,
     pub(super) measures: DaemonMetrics,
     pub(super) logouts: Logouts,
+    pub(super) disclosure: Disclosure,
 }
 
 impl Handle {
+    /// Returns a handle whose snapshots, and whose readers' answers, stay within a limit.
+    #[must_use]
+    pub fn disclosing(&self, disclosure: Disclosure) -> Handle {
+        Handle {
+            disclosure,
+            ..self.clone()
+        }
+    }
+
     /// Signals that the branch may have moved; never blocks.
     pub fn hook(&self) {
         self.controls.hooks.set(());
@@ -161,7 +171,9 @@ impl Handle {
 
     /// Returns the last published status.
     pub fn snapshot(&self) -> Snapshot {
-        self.snapshot.borrow().clone()
+        let mut snapshot = self.snapshot.borrow().clone();
+        snapshot.report = self.disclosure.of_status(snapshot.report);
+        snapshot
     }
 
     /// Returns a receiver of the published status, which closes when the daemon stops.

@@ -3,6 +3,7 @@
 //! This module writes only through the service of `app`, and prints nothing: its caller receives notices.
 
 mod action_handler;
+mod disclosure;
 mod fleet;
 mod handle;
 mod journal;
@@ -29,6 +30,7 @@ use treekeeper_core::controller::daemon::{self, Controls};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_sync::action::ActionRequest;
 
+pub use disclosure::Disclosure;
 pub use fleet::{Cluster, Fleet};
 pub use handle::{Counters, Handle, Snapshot};
 pub use journal::Note;
@@ -79,6 +81,7 @@ impl Daemon {
             settings: watch::Sender::new(settings),
             logouts: process.logouts.clone(),
             measures: process.measures.clone(),
+            disclosure: Disclosure::Everything,
         };
 
         let action_handler = ActionHandler {

@@ -25,9 +25,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_sync::operation::Failure;
 
-use super::Settings;
 use super::handle::Snapshot;
 use super::planner::Planner;
+use super::{Disclosure, Settings};
 
 /// Queries that wait for their answers.
 const QUERIES_MAX: usize = 64;
@@ -70,6 +70,7 @@ pub struct Reader {
 struct Sources {
     service: ClusterService,
     snapshot: watch::Receiver<Snapshot>,
+    disclosure: Disclosure,
     /// The fetches of a fleet.
     source: Option<Arc<Source>>,
     session: tokio::sync::Mutex<Option<Session>>,
@@ -90,6 +91,7 @@ impl Reader {
             sources: Arc::new(Sources {
                 service: settings.service(),
                 snapshot: daemon.published(),
+                disclosure: daemon.disclosure,
                 source: settings.membership.and_then(|(it, _)| it.source),
                 session: tokio::sync::Mutex::new(None),
                 planner: Planner::new(cache),
@@ -105,9 +107,18 @@ impl Reader {
     /// Answers a query; a caller that stops waiting may ask again.
     ///
     /// # Errors
-    /// A cluster or repository that can't be read, a subject that does not exist, too many queries.
+    /// A cluster or repository that can't be read, a subject that does not exist, too many queries, or a query that the
+    /// daemon's [`Disclosure`] does not allow.
     pub async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
-        let published = || StatusAnswer::published(self.sources.snapshot.borrow().report.clone());
+        let disclosure = self.sources.disclosure;
+        if !disclosure.allows(&query) {
+            return Err(Disclosure::refusal());
+        }
+
+        let published = || {
+            let status = self.sources.snapshot.borrow().report.clone();
+            StatusAnswer::published(disclosure.of_status(status))
+        };
         match query {
             Query::Status { fetch: false } => {
                 let mut answer = published();
@@ -372,7 +383,7 @@ impl Sources {
             }
             Answer::Status(fresh) => {
                 let published = Arc::clone(&self.snapshot.borrow().report.known);
-                *fresh.status = fresh.status.amended(|known| {
+                let status = fresh.status.amended(|known| {
                     known.is_standby = published.is_standby;
                     known.leader.clone_from(&published.leader);
                     known.busy.clone_from(&published.busy);
@@ -381,6 +392,7 @@ impl Sources {
                     known.git_failure.clone_from(&published.git_failure);
                     known.leader_git_failure.clone_from(&published.leader_git_failure);
                 });
+                *fresh.status = self.disclosure.of_status(status);
                 fresh.is_published = true;
                 fresh.warnings.extend(warning);
             }

@@ -81,6 +81,8 @@ pub(crate) struct Frame {
     pub(crate) has_fleet: bool,
     /// Whether the cluster has agents, or may have.
     pub(crate) has_hosts: bool,
+    /// Whether the daemon withholds the data of znodes until it has tokens.
+    pub(crate) shows_only_status: bool,
     /// Whether the page reloads on changes, unless the user is filling in a form.
     pub(crate) is_live: bool,
     /// The generation of the published state; the page's content is at least this new.
@@ -137,6 +139,7 @@ impl Frame {
                         ActionKind::Stop.role()
                     }
             }),
+            shows_only_status: context.shows_only_status(),
             is_live: false,
             generation: caller.generation,
         }
@@ -158,6 +161,7 @@ impl Frame {
             may_stop: false,
             has_fleet: false,
             has_hosts: true,
+            shows_only_status: false,
             is_live: false,
             generation: 0,
         }

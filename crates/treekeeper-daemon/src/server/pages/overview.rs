@@ -137,9 +137,14 @@ impl HostView {
 pub(crate) async fn overview(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(params): Query<OverviewParams>,
+    Query(mut params): Query<OverviewParams>,
 ) -> Response {
     let snapshot = context.handle.snapshot();
+
+    // The outcome of an action can quote both sides of a conflict.
+    if context.shows_only_status() {
+        params.order.clear();
+    }
 
     // `order` is the id of the action that a form has just submitted. This replica's own record of it is the
     // fallback if the lookup fails or takes long.

@@ -35,9 +35,9 @@ pub(super) struct LastReload {
 }
 
 impl Collections {
-    /// Reads the collections; `None` without `[solr]`.
+    /// Reads the collections; `None` without `[solr]`, or if the daemon shows only the status.
     pub(super) async fn read(context: &RequestContext, status: &ClusterStatus) -> Option<Collections> {
-        if !context.handle.has_solr() {
+        if !context.handle.has_solr() || context.shows_only_status() {
             return None;
         }
 

@@ -42,7 +42,8 @@ const ENDING_MAX: Duration = Duration::from_secs(10);
 /// Token, secret and certificate files are reloaded whenever they change.
 ///
 /// The daemon serves the dashboard, /livez, /readyz, /metrics and /api/v1 at http://127.0.0.1:7070. Without
-/// --tokens, access is read-only and local; `treekeeper token new` creates tokens.
+/// --tokens, access is read-only and local, and a daemon with ZooKeeper credentials shows only the status;
+/// `treekeeper token new` creates tokens.
 #[derive(Debug, Args)]
 pub struct ServeArgs {
     /// Address to listen on; port 0 picks a free one [default: 127.0.0.1:7070]

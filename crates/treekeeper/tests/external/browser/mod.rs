@@ -13,3 +13,4 @@ mod orders;
 mod pages;
 mod promotion;
 mod site;
+mod status_only;

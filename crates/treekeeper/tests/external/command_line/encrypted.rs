@@ -9,7 +9,7 @@ use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::Permissions;
 
 use crate::support::fixture::{Fixture, rule};
-use crate::support::requests::get;
+use crate::support::requests::request;
 
 /// It is in every plaintext, also as a key, and looks like no secret.
 pub const PLANTED: &str = "Pl4nt3d";
@@ -359,7 +359,8 @@ fn daemon_decrypts_each_blob_once_and_heals_without_leaking_plaintext() {
     let fixture = synced_with_key();
     let (keeper, before) = (fixture.keeper(), age_runs(&fixture));
     commit_encrypted(&fixture, "two", &[]);
-    let (mut daemon, address) = fixture.serve(&["--drift", "heal", "-vv"]);
+    let token = fixture.token("vera --role viewer");
+    let (mut daemon, address) = fixture.serve(&["--drift", "heal", "-vv", "--tokens", "tokens"]);
     let is_deployed = || keeper.text("/spring/greeting") == "Pl4nt3d-two";
     wait("the sync", is_deployed);
     keeper.set("/spring/greeting", b"Pl4nt3d by hand");
@@ -381,7 +382,8 @@ fn daemon_decrypts_each_blob_once_and_heals_without_leaking_plaintext() {
     for route in routes.split(' ').map(str::to_owned).chain(of_znodes) {
         let mut answer = (0, String::new());
         wait(&route, || {
-            answer = get(&address, &route);
+            let head = format!("GET {route} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}");
+            answer = request(&address, &head, "");
             !matches!(answer.0, 429 | 503)
         });
         assert!(

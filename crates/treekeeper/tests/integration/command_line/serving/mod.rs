@@ -13,6 +13,7 @@ pub(super) mod renewal;
 pub(super) mod serve;
 pub(super) mod serve_access;
 pub(super) mod serve_actions;
+mod serve_credentials;
 pub(super) mod serve_drift;
 pub(super) mod serve_hostile;
 pub(super) mod serve_incidents;

@@ -101,6 +101,7 @@ async fn roll_out(scene: &Rc<Scene>, names: &[String]) {
             adopt: true,
             allow_rewind: true,
             allow_delete: Some(1_000),
+            no_backup: scene.setting.data.is_store_small,
             ..Overrides::default()
         },
         ..Ask::default()

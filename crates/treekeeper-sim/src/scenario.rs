@@ -364,6 +364,7 @@ async fn aftermath(scene: &Rc<Scene>) {
         adopt: true,
         allow_rewind: true,
         allow_delete: Some(1_000),
+        no_backup: scene.setting.data.is_store_small,
         ..Overrides::default()
     };
     let ask = Ask {

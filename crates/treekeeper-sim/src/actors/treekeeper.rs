@@ -189,6 +189,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::UnreadHosts { .. }
             | Blocker::Absent(_) => ask.overrides.force = true,
             Blocker::History { .. } | Blocker::Rewritten { .. } => ask.overrides.allow_rewind = true,
+            Blocker::NoBackup { .. } => ask.overrides.no_backup = true,
             Blocker::TooManyDeletes(over) => allow(&mut ask.overrides, over.allowance),
             Blocker::NotTakenOver(unnamed) => allow(&mut ask.overrides, unnamed.allowance()),
             Blocker::OtherRepository { .. }
@@ -212,7 +213,6 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::OtherBranch { .. }
             | Blocker::Drift(_)
             | Blocker::Conflict(_)
-            | Blocker::NoBackup { .. }
             | Blocker::Acl { .. }
             | Blocker::Withheld(_)
             | Blocker::Vetoed { .. } => {}
@@ -249,6 +249,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         any_history: ask.overrides.allow_rewind || ask.rollback.is_some(),
         adopt: ask.overrides.adopt,
         is_rollback: ask.rollback.is_some() && !is_undoing,
+        may_skip_backup: ask.overrides.no_backup || ask.rollback.is_some(),
         bumps_by_tree: scene.bump() == Bump::Tree,
         prune_roots: ask.overrides.prune_roots || is_undoing,
         deletes_max: scene.setting.deletes_max,
@@ -430,6 +431,7 @@ pub fn begin_edit(
     let is_dry = mode != Mode::Apply;
     let permit = Permit {
         is_edit: true,
+        may_skip_backup: matches!(edit, Edit::Restore(_)),
         locks: locks(lock),
         is_dry,
         ..Permit::default()

@@ -76,7 +76,8 @@ impl Checker {
         copies
     }
 
-    /// I13: once a transaction is applied, a backup has what it overwrote, unless the store is too small.
+    /// I13: once a transaction is applied, a backup has what it overwrote, unless the store is too small and the
+    /// operation may go on without one.
     pub(super) fn judge_saved(&mut self, operation: Operation, overwritten: Vec<Copy>) {
         if overwritten.is_empty() {
             return;
@@ -90,7 +91,7 @@ impl Checker {
                 .is_some_and(|it| it.has_lost_a_backup)
             {
                 // The servers have undone the backup after they confirmed it; what they were restored from has the data.
-            } else if self.data.is_store_small {
+            } else if self.data.is_store_small && self.records[operation.0].permit.may_skip_backup {
                 self.records[operation.0].is_unsaved = true;
             } else {
                 self.blame(

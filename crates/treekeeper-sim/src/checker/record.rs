@@ -21,6 +21,8 @@ pub struct Permit {
     pub adopt: bool,
     /// It goes back to a commit, wherever the cluster is pinned.
     pub is_rollback: bool,
+    /// It may overwrite data whose backup does not fit.
+    pub may_skip_backup: bool,
     /// A commit with the tree of the deployed one does not change the version.
     pub bumps_by_tree: bool,
     /// It deletes top-level nodes that are no longer defined.

@@ -39,8 +39,12 @@ pub use strings::spelling::{
 pub use strings::text::Text;
 pub use strings::{file_path, subjects, text_file};
 pub use values::codec::json;
+pub use values::codec::verbatim::{
+    KeyOrder, has_defined_data, is_of_zc_zk, merged_bytes, survives_as_properties, written_over,
+};
 pub use values::codec::{
-    EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, json_value, write_json,
+    EncodeError, JSON_DEPTH_MAX, decode, decode_verbatim, encode, encode_entries, json_value,
+    json_value_verbatim, write_json,
 };
 pub use values::data::{NodeData, Properties};
 pub use values::json_layout;
@@ -57,7 +61,7 @@ pub use znodes::mount::{
 };
 pub use znodes::ownership::{Ownership, OwnershipCursor, OwnershipRule, RuleSource, Share};
 pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
-pub use znodes::shared_json::{JsonRule, OwnedKeys, json_bytes, json_fault, json_object};
+pub use znodes::shared_json::{JsonRule, OwnedKeys, json_fault, json_object};
 pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
 pub use znodes::{acl, links, protect};

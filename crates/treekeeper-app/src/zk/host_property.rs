@@ -3,7 +3,7 @@
 //! A host's znode belongs to its agent and to operators: it is written without the lock, conditionally on the data
 //! version that was read.
 
-use treekeeper_model::{Text, Value, ZnodePath, decode, encode};
+use treekeeper_model::{Text, Value, ZnodePath, decode_verbatim, encode};
 use treekeeper_sync::exchange::Fault;
 use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 
@@ -28,7 +28,7 @@ pub async fn change_host_property(
         let (data, stat) = session
             .repeat("reading", text, || session.client.get_data(text))
             .await?;
-        let mut properties = decode(&data).into_properties();
+        let mut properties = decode_verbatim(&data).into_properties();
         for (key, value) in changes {
             properties.set(key.clone(), value.clone());
         }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_model::{
-    Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
-    printable, spring,
+    KeyOrder, Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo,
+    json_layout, printable, spring, survives_as_properties,
 };
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
-use treekeeper_sources::treefile::{PrintOptions, export};
+use treekeeper_sources::treefile::{PrintOptions, export, is_zc_zk_tree};
 use treekeeper_sync::solr::layout;
 
 use super::applications::is_traefik;
@@ -358,7 +358,7 @@ impl AdoptedSubtree {
         let is_top_ignored = adopter.rules.ownership.ignores(&self.path);
         // Frequent rewrites suggest runtime state only in an unrecognized tree. A tree of the zc.zk library
         // is recognized by its properties, links and providers.
-        let is_unknown = self.system == System::Other && !unknown::is_of_zc_zk(tree, top);
+        let is_unknown = self.system == System::Other && !is_zc_zk_tree(tree, top);
 
         while let Some(id) = waiting.pop() {
             let node = tree.content(id);
@@ -418,10 +418,7 @@ impl AdoptedSubtree {
 
         // A tree file would own the ancestors of a nested subtree.
         let is_top_level = tree.parent(top) == tree.root();
-        if self.system == System::Other
-            && is_top_level
-            && tree.walk_from(top).all(|id| holds_properties(tree, id))
-        {
+        if self.system == System::Other && is_top_level && suits_tree_file(tree, top) {
             let exported = export(tree, top, &PrintOptions::default(), &rules.parse_limits);
             if exported.left_out.is_empty() {
                 self.form = Form::TreeFile;
@@ -457,6 +454,14 @@ impl AdoptedSubtree {
         }
         Ok(())
     }
+}
+
+/// Returns whether a subtree holds only properties. A tree of zc.zk stays a tree file even if a few values are texts
+/// there.
+fn suits_tree_file(tree: &LiveTree, top: NodeId) -> bool {
+    let survives = |id| survives_as_properties(&tree.content(id).data, KeyOrder::Counts);
+    tree.walk_from(top).all(|id| holds_properties(tree, id))
+        && (is_zc_zk_tree(tree, top) || tree.walk_from(top).all(survives))
 }
 
 /// Returns whether a znode is empty or a JSON object, and not named like a document.

@@ -1,7 +1,8 @@
 //! Heuristics for whether a subtree of no known application is runtime state.
 
 use treekeeper_model::text_file::is_utf16;
-use treekeeper_model::{LiveTree, NodeData, NodeId, decode};
+use treekeeper_model::{LiveTree, NodeId, decode};
+use treekeeper_sources::treefile::is_zc_zk_tree;
 
 use super::applications::is_listed;
 
@@ -27,7 +28,7 @@ pub(super) fn is_configuration_name(name: &str) -> bool {
 
 /// Returns the evidence that a subtree is the state of an application.
 pub(super) fn evidence(tree: &LiveTree, top: NodeId) -> Option<String> {
-    if is_of_zc_zk(tree, top) {
+    if is_zc_zk_tree(tree, top) {
         return None;
     }
     let is_ephemeral = |id: &NodeId| tree.content(*id).ephemeral_owner.is_some();
@@ -55,23 +56,6 @@ pub(super) fn evidence(tree: &LiveTree, top: NodeId) -> Option<String> {
 /// Returns how often a znode was rewritten, if that is too often for configuration.
 pub(super) fn rewrites(tree: &LiveTree, id: NodeId) -> Option<i32> {
     Some(tree.content(id).version.0).filter(|count| *count >= REWRITES_MIN)
-}
-
-/// Returns whether a subtree has only properties, and links or registered providers.
-pub(super) fn is_of_zc_zk(tree: &LiveTree, top: NodeId) -> bool {
-    let mut is_marked = false;
-    for id in tree
-        .walk_from(top)
-        .filter(|id| tree.content(*id).ephemeral_owner.is_none())
-    {
-        let NodeData::Properties(properties) = decode(&tree.content(id).data) else {
-            return false;
-        };
-        let mut keys = properties.iter().map(|(key, _)| key.as_bytes());
-        is_marked |=
-            tree.name(id) == "providers" || keys.any(|key| key.ends_with(b" ->") || key.ends_with(b" =>"));
-    }
-    is_marked
 }
 
 /// Returns whether an ephemeral znode is a server that zc.zk has registered, with its `pid`.

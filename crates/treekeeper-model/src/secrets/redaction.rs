@@ -3,7 +3,10 @@
 //! Two trees under the same redaction differ exactly where the trees do.
 
 use super::{MASK, first_release};
-use crate::{DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, encode, write_json};
+use crate::{
+    DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, decode_verbatim, encode,
+    write_json,
+};
 
 /// A redaction's settings: the hash key, and the names that were configured as secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,12 +90,14 @@ impl Redaction {
         if self.is_none() {
             return old.to_vec();
         }
+        let verbatim = decode_verbatim(new).into_properties();
         let new: Properties = decode(new).into_properties();
         let clear = |(key, hash): (Text, Value)| {
             let same = new
                 .get(&key.to_str_lossy())
                 .filter(|value| self.redacted(&key, value) == hash);
-            (key, same.cloned().unwrap_or(hash))
+            let value = same.and(verbatim.find(&key)).cloned().unwrap_or(hash);
+            (key, value)
         };
         let entries = decode(old).into_properties().into_entries();
         let old = Properties::from_entries(entries.into_iter().map(clear).collect());

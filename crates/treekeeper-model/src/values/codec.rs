@@ -1,12 +1,14 @@
 //! Encodes and decodes znode data like the original's `encode` and `decode` (docs/reference/tree-format.md, "What is stored").
 //!
-//! `decode` reads, and `encode` and `json` write. The codec is independent of files and servers.
+//! `decode` reads, and `encode` and `json` write; `verbatim` keeps what properties lose.
+//! The codec is independent of files and servers.
 
 mod decode;
 mod encode;
 pub mod json;
+pub(crate) mod verbatim;
 
-pub use decode::{JSON_DEPTH_MAX, decode, json_value};
+pub use decode::{JSON_DEPTH_MAX, decode, decode_verbatim, json_value, json_value_verbatim};
 pub use encode::{EncodeError, encode, encode_entries, write_json};
 
 #[cfg(test)]

@@ -15,7 +15,8 @@ pub enum Value {
     /// JSON true or false.
     Bool(bool),
     Int(i64),
-    /// An integer outside of 64 bits: canonical decimal digits with an optional `-`.
+    /// An integer outside of 64 bits: canonical decimal digits with an optional `-`. In a verbatim value, also
+    /// any other number that would be written differently.
     BigInt(Box<str>),
     /// A floating-point number; infinities and NaN come from other writers only.
     Float(f64),
@@ -25,7 +26,7 @@ pub enum Value {
     Bytes(Box<[u8]>),
     /// JSON array.
     Array(Vec<Value>),
-    /// JSON object: keys are unique and sorted by code points.
+    /// JSON object: keys are unique and sorted by code points, except in a verbatim value.
     Object(Vec<(Text, Value)>),
 }
 

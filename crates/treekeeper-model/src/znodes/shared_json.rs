@@ -1,7 +1,8 @@
 //! Znodes that hold a JSON object, some of whose top-level keys belong to an application.
 
 use crate::protect::Glob;
-use crate::{NodeData, Properties, SharedBytes, Value, decode, write_json};
+use crate::values::codec::verbatim::decode_exact;
+use crate::{NodeData, Properties, SharedBytes, merged_bytes};
 
 /// An entry of `[ownership.json]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,26 +37,19 @@ impl OwnedKeys<'_> {
         let Some(mut merged) = json_object(data) else {
             return data.clone();
         };
-        let owner = json_object(owner).unwrap_or_default();
-        if self.0.iter().all(|key| merged.get(key) == owner.get(key)) {
+        let owned = json_object(owner).unwrap_or_default();
+        if self.0.iter().all(|key| merged.get(key) == owned.get(key)) {
             return data.clone();
         }
 
         for key in &self.0 {
-            match owner.get(key) {
+            match owned.get(key) {
                 Some(value) => merged.set((*key).into(), value.clone()),
                 None => drop(merged.remove(key)),
             }
         }
-        json_bytes(merged)
+        merged_bytes(merged, &[data, owner])
     }
-}
-
-/// Encodes a JSON object.
-pub fn json_bytes(object: Properties) -> SharedBytes {
-    let mut bytes = Vec::new();
-    write_json(&Value::Object(object.into_entries()), &mut bytes);
-    bytes.into()
 }
 
 /// Returns why data cannot be shared as JSON, as a predicate of the znode.
@@ -70,9 +64,9 @@ pub fn json_fault(data: &[u8]) -> Option<String> {
     Some(format!("is listed in [ownership.json], but its file {reason}"))
 }
 
-/// Parses a JSON object; empty data have no keys.
+/// Parses a JSON object without rounding its numbers; empty data have no keys.
 pub fn json_object(data: &[u8]) -> Option<Properties> {
-    match decode(data) {
+    match decode_exact(data) {
         NodeData::Properties(properties) => Some(properties),
         NodeData::Raw(_) => None,
     }

@@ -6,7 +6,7 @@ use std::iter;
 use crate::ZnodePath;
 
 /// A set of subtrees, each given by its root.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Subtrees {
     roots: HashSet<ZnodePath>,
     /// A long list that is known to be covered: comparing with it is cheaper than a lookup for each.

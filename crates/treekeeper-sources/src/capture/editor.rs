@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use treekeeper_model::{
-    DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath, decode,
+    DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, Subtrees, ZnodePath,
+    has_defined_data, is_of_zc_zk,
 };
 
 use super::batch::Batch;
@@ -72,6 +73,8 @@ pub(super) struct Editor<'a> {
     pub copy: &'a WorkingCopy,
     pub files: Files,
     pub znodes: Znodes,
+    /// The subtrees in which the order of keys does not count.
+    pub zc_zk_trees: Subtrees,
     pub captured: BTreeMap<ZnodePath, BTreeSet<String>>,
     /// The tree files as they were parsed last, in the order of their names in the working copy.
     pub trees: Vec<FileTree>,
@@ -90,6 +93,7 @@ impl<'a> Editor<'a> {
             copy,
             files: copy.files.clone(),
             znodes: znodes(desired),
+            zc_zk_trees: zc_zk_trees(desired),
             captured: BTreeMap::new(),
             trees: Vec::new(),
             stale: BTreeSet::new(),
@@ -351,7 +355,24 @@ pub(super) fn is_checkout(file: &[u8], committed: &[u8]) -> bool {
 
 /// Compares as plans do: mounted znodes by their bytes, other znodes by their decoded data.
 pub(super) fn is_same(one: Option<&SharedBytes>, other: Option<&SharedBytes>, is_mounted: bool) -> bool {
-    one == other || (!is_mounted && one.map(|it| decode(it)) == other.map(|it| decode(it)))
+    one == other
+        || (!is_mounted
+            && one
+                .zip(other)
+                .is_some_and(|(one, other)| has_defined_data(one, other)))
+}
+
+/// Returns the top-level znodes whose subtrees are those of zc.zk.
+fn zc_zk_trees(desired: &DesiredTree) -> Subtrees {
+    let tree = &desired.tree;
+    let znode = |id| (tree.name(id), &tree.content(id).data[..]);
+    let mut trees = Subtrees::default();
+    for top in tree.children(tree.root()) {
+        if is_of_zc_zk(tree.walk_from(top).map(znode)) {
+            trees.insert(tree.path(top));
+        }
+    }
+    trees
 }
 
 /// Returns a tree of one znode, for the functions that export live trees.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::{
-    NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path,
+    KeyOrder, NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path,
 };
 
 use super::batch::Splice;
@@ -218,8 +218,11 @@ impl Editor<'_> {
     /// Returns a znode alone as a tree file.
     fn exported(&self, path: &ZnodePath, data: &SharedBytes) -> Result<String, Reason> {
         let (tree, id) = alone(path, data);
-        let mut exported =
-            treefile::export(&tree, id, &PrintOptions::default(), &self.copy.rules.parse_limits);
+        let mut options = PrintOptions::default();
+        if self.zc_zk_trees.covers(path) {
+            options.key_order = KeyOrder::Ignored;
+        }
+        let mut exported = treefile::export(&tree, id, &options, &self.copy.rules.parse_limits);
         match exported.left_out.pop() {
             Some(left_out) => Err(Reason::Inexpressible(left_out.reason)),
             None => Ok(exported.text),

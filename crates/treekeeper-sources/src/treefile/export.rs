@@ -6,7 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path};
+use treekeeper_model::{
+    KeyOrder, LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path, is_of_zc_zk,
+    survives_as_properties,
+};
 
 use super::lines::{Line, read_back};
 use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};
@@ -47,7 +50,7 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
     let mut reasons: Vec<(NodeId, String)> = unread(tree, start);
     let mut unusual = SpecialNodes {
         left_out: reasons.iter().map(|(id, _)| *id).collect(),
-        raw: BTreeSet::new(),
+        raw: kept_as_text(tree, start, options),
     };
 
     // Print the tree and parse it back. A znode that does not come back unchanged is printed as raw data in
@@ -80,6 +83,35 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
             }
         }
     }
+}
+
+/// Returns whether zc.zk has written the subtree at `top`.
+pub fn is_zc_zk_tree(tree: &LiveTree, top: NodeId) -> bool {
+    let persistent = tree
+        .walk_from(top)
+        .filter(|id| tree.content(*id).ephemeral_owner.is_none());
+    is_of_zc_zk(persistent.map(|id| (tree.name(id), &tree.content(id).data[..])))
+}
+
+/// Returns the znodes whose JSON would not survive as properties.
+fn kept_as_text(tree: &LiveTree, start: NodeId, options: &PrintOptions) -> BTreeSet<NodeId> {
+    let tops = if start == tree.root() {
+        tree.children(start).collect()
+    } else {
+        vec![start]
+    };
+
+    let mut kept = BTreeSet::new();
+    for top in tops {
+        let order = if is_zc_zk_tree(tree, top) {
+            KeyOrder::Ignored
+        } else {
+            options.key_order
+        };
+        let ids = tree.walk_from(top);
+        kept.extend(ids.filter(|id| !survives_as_properties(&tree.content(*id).data, order)));
+    }
+    kept
 }
 
 fn unread(tree: &LiveTree, start: NodeId) -> Vec<(NodeId, String)> {

@@ -1,6 +1,6 @@
 //! JSON output of a live tree, in the same form as that of a parsed file: one line, children nested in their node.
 
-use treekeeper_model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
+use treekeeper_model::{LiveTree, NodeId, Properties, Text, Value, decode_verbatim, write_json};
 
 use super::printer::is_hidden;
 
@@ -58,7 +58,7 @@ fn open(tree: &LiveTree, id: NodeId, out: &mut Vec<u8>) {
     let properties = if is_root {
         Properties::default()
     } else {
-        decode(&node.data).into_properties()
+        decode_verbatim(&node.data).into_properties()
     };
     out.extend_from_slice(b"{\"name\":");
     write_json(&Value::String(Text::from(name)), out);

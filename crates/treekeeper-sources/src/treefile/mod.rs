@@ -29,7 +29,7 @@ mod warnings;
 pub use canonical::{canonical, changes};
 pub use diagnostic::{Diagnostic, Label};
 pub use encoder::encode_file;
-pub use export::{Exported, LeftOut, export};
+pub use export::{Exported, LeftOut, export, is_zc_zk_tree};
 pub use file_values::{FileValues, NotReadable, directory_of, named_files, named_in};
 pub use json::to_json;
 pub(crate) use leftovers::{GitFilterOutput, is_conflict_marker, unresolved_conflict};

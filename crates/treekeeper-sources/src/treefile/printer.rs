@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use treekeeper_model::python::{Prefix, write_lines, write_repr, write_repr_text};
-use treekeeper_model::{LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
+use treekeeper_model::{KeyOrder, LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
 
 use super::diagnostic::escape;
 use super::filed::ValueFiles;
@@ -27,6 +27,8 @@ pub struct PrintOptions {
     pub python2: bool,
     /// The directory, relative to the tree file, for long texts and binary data.
     pub values: Option<String>,
+    /// Whether an export keeps the order of nested keys, outside the trees that it recognizes as those of zc.zk.
+    pub key_order: KeyOrder,
 }
 
 /// Returns whether a top-level node is left out when the root is printed.

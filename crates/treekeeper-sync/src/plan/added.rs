@@ -1,15 +1,15 @@
 //! Merging of an overlay into a live znode that no `.zk` file defines: the znode's other properties are kept, as are
 //! other znodes.
 
-use treekeeper_model::{NodeData, SharedBytes, decode, encode};
+use treekeeper_model::{NodeData, SharedBytes, decode_verbatim, encode, written_over};
 
 /// Returns the data of a live znode with the properties of `wanted` set, or `wanted` itself if either side holds raw
 /// data.
 pub fn added(live: &[u8], wanted: &SharedBytes) -> SharedBytes {
-    let NodeData::Properties(mut all) = decode(live) else {
+    let NodeData::Properties(mut all) = decode_verbatim(live) else {
         return wanted.clone();
     };
-    let NodeData::Properties(set) = decode(wanted) else {
+    let NodeData::Properties(set) = decode_verbatim(&written_over(wanted, live)) else {
         return wanted.clone();
     };
 

@@ -14,7 +14,10 @@ use std::sync::Arc;
 use smart_default::SmartDefault;
 use treekeeper_model::dubbo::is_empty_group;
 use treekeeper_model::protect::Protection;
-use treekeeper_model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
+use treekeeper_model::{
+    DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode, has_defined_data, json_object,
+    written_over,
+};
 
 use self::reach::Mounts;
 use self::recall::SubtreeStart;
@@ -400,20 +403,29 @@ impl Differ<'_> {
             .map(|keys| keys.merge(new, &old.data));
         let new = shared.as_ref().unwrap_or(new);
         // Mounted files must match byte for byte, but tree files and shared JSON only need equal properties.
-        let found = decode(&old.data);
-        let wanted = decode(new);
-        if (shared.is_some() || !reach.compares_bytes()) && found == wanted {
+        let is_equivalent = if shared.is_some() {
+            **new == *old.data
+                || json_object(new).is_some_and(|wanted| Some(wanted) == json_object(&old.data))
+        } else {
+            !reach.compares_bytes() && has_defined_data(new, &old.data)
+        };
+        if is_equivalent {
             self.plan.unchanged += 1;
             return;
         }
 
-        // Removed properties count against the delete budget.
+        let mut data = new.clone();
         if !reach.compares_bytes() {
-            self.removed += removed(&found.into_properties(), &wanted.into_properties());
+            // Removed properties count against the delete budget.
+            self.removed += removed(
+                &decode(&old.data).into_properties(),
+                &decode(new).into_properties(),
+            );
+            data = written_over(new, &old.data);
         }
         self.parts.sets.push(Change::Set {
             path,
-            data: new.clone(),
+            data,
             old: old.data.clone(),
             version: old.version,
             czxid: old.czxid,

@@ -15,7 +15,9 @@ pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{NAMED_MAX, NAMED_REVIEW_MAX, Phrase, Text, Value, ZnodePath, decode, listed, phrase};
+use treekeeper_model::{
+    NAMED_MAX, NAMED_REVIEW_MAX, Phrase, Text, Value, ZnodePath, decode_verbatim, listed, phrase,
+};
 
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,
@@ -447,7 +449,7 @@ impl<S: LineSink> Display<'_, S> {
             }
             Change::Create { data, .. } => {
                 self.line(Colour::Green, &format!("+ {path}"))?;
-                let properties = decode(data).into_properties();
+                let properties = decode_verbatim(data).into_properties();
                 // One property can mark another as secret, so masking has to see all of them.
                 let view = view.among(&[properties.entries()]);
                 for (key, value) in properties.iter() {

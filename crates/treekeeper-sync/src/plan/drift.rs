@@ -7,6 +7,7 @@ use std::sync::Arc;
 use treekeeper_model::dubbo::is_empty_group;
 use treekeeper_model::{
     DesiredNode, DesiredTree, KEEP_FILE, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode,
+    has_defined_data,
 };
 
 use super::{Change, Plan, added};
@@ -75,7 +76,7 @@ fn scope(tree: &DesiredTree, path: &ZnodePath) -> Option<RootScope> {
 impl DriftCheck<'_> {
     /// Returns whether live data are equivalent to a tree's data at that path.
     fn is_same(&self, tree: &DesiredTree, path: &ZnodePath, wanted: &[u8], live: &[u8]) -> bool {
-        self.is_same_json(path, wanted, live) || (!tree.is_mounted(path) && decode(wanted) == decode(live))
+        self.is_same_json(path, wanted, live) || (!tree.is_mounted(path) && has_defined_data(wanted, live))
     }
 
     /// Returns whether data are equal, or differ only in ways that the new commit leaves to the application.

@@ -1,6 +1,8 @@
 //! The znodes that `[ownership]` leaves to applications, where a plan has no change although the files differ.
 
-use treekeeper_model::{DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, decode};
+use treekeeper_model::{
+    DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, has_defined_data,
+};
 
 use super::{Change, Plan, SpareReason};
 
@@ -72,7 +74,7 @@ pub fn defined(desired: &DesiredTree) -> Vec<(NodeId, &OwnershipRule)> {
 /// Returns whether `other` differs from a desired znode's data: bytewise for a mounted znode, otherwise after decoding.
 pub fn differs(desired: &DesiredTree, id: NodeId, other: &SharedBytes) -> bool {
     let data = &desired.tree.content(id).data;
-    data != other && (desired.is_mounted(&desired.tree.path(id)) || decode(data) != decode(other))
+    data != other && (desired.is_mounted(&desired.tree.path(id)) || !has_defined_data(data, other))
 }
 
 /// Returns the deletions of a spared subtree, unless it only exists for its ignored znodes.

@@ -1,11 +1,12 @@
 //! The property-level diff of a znode's data.
 //!
-//! Only decoded values are compared. Formatting and masking are up to the callers.
+//! Values are compared with their digits and the order of their keys.
+//! Formatting and masking are up to the callers.
 
 use std::cmp::Ordering;
 
 use treekeeper_model::secrets::can_mark_siblings;
-use treekeeper_model::{Properties, Text, Value, decode};
+use treekeeper_model::{Properties, Text, Value, decode_verbatim};
 
 /// A property that differs.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,7 +45,10 @@ pub struct PropertyChanges {
 /// Data that hold no properties count as a byte string called `string_value`, as in the original; so do data that
 /// differ in their bytes only, as mounted data can.
 pub fn property_changes(old: &[u8], new: &[u8]) -> PropertyChanges {
-    let found = changes(decode(old).into_properties(), decode(new).into_properties());
+    let found = changes(
+        decode_verbatim(old).into_properties(),
+        decode_verbatim(new).into_properties(),
+    );
     if !found.changes.is_empty() || old == new {
         return found;
     }

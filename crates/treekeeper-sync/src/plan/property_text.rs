@@ -10,11 +10,13 @@ mod lists;
 mod tests;
 mod texts;
 
+use std::collections::BTreeSet;
+
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
 use treekeeper_model::secrets::MASK;
-use treekeeper_model::{Text, Value, is_redacted, json_value};
+use treekeeper_model::{Text, Value, is_redacted, json_value_verbatim};
 
 use self::lists::{ItemChange, item_changes};
 use super::line_diff::Sign;
@@ -252,9 +254,15 @@ impl PropertyView<'_> {
         // An entry on either side can mark its siblings as secret.
         let view = self.among(&[old, new]);
 
-        // Both sides are sorted by key, so one pass merges them.
-        let mut old = old.iter().peekable();
-        let mut new = new.iter().peekable();
+        if !common_keys(old, new).eq(common_keys(new, old)) {
+            lines.push(PropertyLine::Changed(format!(
+                "{label}: the order of the keys differs"
+            )));
+        }
+
+        // Once both sides are sorted by key, one pass merges them.
+        let mut old = by_key(old).into_iter().peekable();
+        let mut new = by_key(new).into_iter().peekable();
         loop {
             let order = match (old.peek(), new.peek()) {
                 (None, None) => return,
@@ -487,10 +495,28 @@ fn structure(value: &Value) -> Option<Value> {
     let text = text_of(value)?.trim();
     let is_json = text.starts_with(['{', '[']) && text.ends_with(['}', ']']);
     if is_json {
-        json_value(text.as_bytes())
+        json_value_verbatim(text.as_bytes())
     } else {
         None
     }
+}
+
+/// Returns the keys of `entries` that `other` has too, in their order.
+fn common_keys<'a>(
+    entries: &'a [(Text, Value)],
+    other: &'a [(Text, Value)],
+) -> impl Iterator<Item = &'a Text> {
+    let other: BTreeSet<&Text> = other.iter().map(|(key, _)| key).collect();
+    entries
+        .iter()
+        .map(|(key, _)| key)
+        .filter(move |key| other.contains(key))
+}
+
+fn by_key(entries: &[(Text, Value)]) -> Vec<&(Text, Value)> {
+    let mut sorted = Vec::from_iter(entries);
+    sorted.sort_by_key(|(key, _)| key);
+    sorted
 }
 
 /// Returns the name of the kind of value that holds a JSON object or list.
@@ -513,7 +539,7 @@ fn same_json(old: &Value, new: &Value) -> Option<&'static str> {
     Some(if words(old) == words(new) {
         "only the whitespace in its JSON differs"
     } else {
-        "only the formatting of its JSON differs, such as the order of keys"
+        "only the formatting of its JSON differs"
     })
 }
 

@@ -1,5 +1,6 @@
 //! Decodes znode data into properties, parsing JSON like Python 2's `json.loads`.
 
+use super::json::write_float;
 use crate::strings::text::TextBuffer;
 use crate::{NodeData, Properties, Text, Value};
 
@@ -10,6 +11,32 @@ pub const JSON_DEPTH_MAX: usize = 1_000;
 
 /// Decodes a znode's data.
 pub fn decode(data: &[u8]) -> NodeData {
+    decode_as(data, Form::Canonical)
+}
+
+/// Like [`decode`], but numbers keep their text, and nested objects the order of their keys.
+pub fn decode_verbatim(data: &[u8]) -> NodeData {
+    decode_as(data, Form::Verbatim)
+}
+
+/// Parses one JSON text as Python 2's `json.loads` does.
+pub fn json_value(text: &[u8]) -> Option<Value> {
+    json_value_as(text, Form::Canonical)
+}
+
+/// Like [`json_value`], but numbers keep their text, and objects the order of their keys.
+pub fn json_value_verbatim(text: &[u8]) -> Option<Value> {
+    json_value_as(text, Form::Verbatim)
+}
+
+/// The form of the values that are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Canonical,
+    Verbatim,
+}
+
+fn decode_as(data: &[u8], form: Form) -> NodeData {
     let stripped = strip(data);
     if stripped.is_empty() {
         return NodeData::Properties(Properties::default());
@@ -18,19 +45,19 @@ pub fn decode(data: &[u8]) -> NodeData {
         let mut reader = Reader {
             text: stripped,
             at: 0,
+            form,
         };
-        if let Some(properties) = reader.object(1)
+        if let Some(entries) = reader.object(1)
             && reader.at == stripped.len()
         {
-            return NodeData::Properties(properties);
+            return NodeData::Properties(Properties::from_entries(entries));
         }
     }
     NodeData::Raw(data.into())
 }
 
-/// Parses one JSON text as Python 2's `json.loads` does.
-pub fn json_value(text: &[u8]) -> Option<Value> {
-    let mut reader = Reader { text, at: 0 };
+fn json_value_as(text: &[u8], form: Form) -> Option<Value> {
+    let mut reader = Reader { text, at: 0, form };
     reader.blanks();
     let value = reader.value(0)?;
     reader.blanks();
@@ -53,6 +80,7 @@ fn strip(data: &[u8]) -> &[u8] {
 struct Reader<'a> {
     text: &'a [u8],
     at: usize,
+    form: Form,
 }
 
 impl<'a> Reader<'a> {
@@ -81,9 +109,13 @@ impl<'a> Reader<'a> {
     fn value(&mut self, depth: usize) -> Option<Value> {
         match self.peek()? {
             b'"' => self.string().map(Value::String),
-            b'{' => self
-                .object(depth + 1)
-                .map(|properties| Value::Object(properties.into_entries())),
+            b'{' => {
+                let entries = self.object(depth + 1)?;
+                Some(Value::Object(match self.form {
+                    Form::Canonical => Properties::from_entries(entries).into_entries(),
+                    Form::Verbatim => entries,
+                }))
+            }
             b'[' => self.array(depth + 1).map(Value::Array),
             b'n' => self.word(b"null", Value::Null),
             b't' => self.word(b"true", Value::Bool(true)),
@@ -117,13 +149,13 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads an object, which is the `depth`-th container.
-    fn object(&mut self, depth: usize) -> Option<Properties> {
+    /// Reads the entries of an object, which is the `depth`-th container.
+    fn object(&mut self, depth: usize) -> Option<Vec<(Text, Value)>> {
         let mut entries = Vec::new();
         self.at += 1;
         self.blanks();
         if depth > JSON_DEPTH_MAX || self.take(b'}').is_some() {
-            return (depth <= JSON_DEPTH_MAX).then(Properties::default);
+            return (depth <= JSON_DEPTH_MAX).then_some(entries);
         }
         loop {
             let key = self.string()?;
@@ -133,7 +165,7 @@ impl<'a> Reader<'a> {
             entries.push((key, self.value(depth)?));
             self.blanks();
             if self.take(b'}').is_some() {
-                return Some(Properties::from_entries(entries));
+                return Some(entries);
             }
             self.take(b',')?;
             self.blanks();
@@ -178,12 +210,24 @@ impl<'a> Reader<'a> {
 
         let text = std::str::from_utf8(&self.text[start..self.at]).ok()?;
         if float {
-            return text.parse().ok().map(Value::Float);
+            return self.float(text);
         }
         Some(
             text.parse()
                 .map_or_else(|_| Value::BigInt(text.into()), Value::Int),
         )
+    }
+
+    fn float(&self, text: &str) -> Option<Value> {
+        let number = text.parse().ok()?;
+        if self.form == Form::Verbatim {
+            let mut written = Vec::new();
+            write_float(number, &mut written);
+            if written != text.as_bytes() {
+                return Some(Value::BigInt(text.into()));
+            }
+        }
+        Some(Value::Float(number))
     }
 
     fn string(&mut self) -> Option<Text> {

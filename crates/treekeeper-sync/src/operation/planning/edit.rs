@@ -5,7 +5,7 @@
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{
-    LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode, encode, printable,
+    LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode_verbatim, encode, printable,
 };
 
 use crate::operation::types::denial;
@@ -80,7 +80,7 @@ fn not_properties(path: &ZnodePath) -> Failure {
 /// Returns the plan that changes these properties of one node, the root included, and nothing else.
 fn with_properties(path: &ZnodePath, changes: &[(Text, Value)], live: &LiveTree) -> Result<Plan, Failure> {
     let node = readable(path, live)?;
-    let found = decode(&node.data);
+    let found = decode_verbatim(&node.data);
     if matches!(&found, NodeData::Raw(data) if !data.is_empty())
         && changes.iter().any(|(key, _)| *key != "string_value")
     {
@@ -93,7 +93,7 @@ fn with_properties(path: &ZnodePath, changes: &[(Text, Value)], live: &LiveTree)
     }
     let shown = treekeeper_model::printable(path.as_str());
     let data = encode(&properties).map_err(|error| Failure::new(format!("cannot set {shown}: {error}")))?;
-    let is_same = decode(&data) == decode(&node.data);
+    let is_same = decode_verbatim(&data) == decode_verbatim(&node.data);
     Ok(with_data(path, node, data.into(), is_same))
 }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_bytes, json_fault, json_object, listed, printable,
+    DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_fault, json_object, listed, merged_bytes,
+    printable,
 };
 
 use crate::operation::evaluate::Deployment;
@@ -37,12 +38,13 @@ impl Deployment<'_> {
                 && let Change::Set {
                     path,
                     data,
+                    old,
                     version,
                     czxid,
                     ..
                 } = change
             {
-                let merged = json_bytes(merged);
+                let merged = merged_bytes(merged, &[old, data]);
                 plan.kept_drift.push(Change::Set {
                     path: path.clone(),
                     data: std::mem::replace(data, merged.clone()),

@@ -16,7 +16,7 @@ pub(super) use value::{string, text, write_value};
 use format::{LazyList, RawJson};
 use treekeeper_model::protect::ProtectedBy;
 use treekeeper_model::secrets::MASK;
-use treekeeper_model::{Value, decode};
+use treekeeper_model::{Value, decode_verbatim};
 
 use super::acls::AclChange;
 use super::property::{PropertyChange, property_changes};
@@ -132,7 +132,7 @@ fn change<'a>(
     // One property can mark another as secret, so `among` shows the siblings to the masking policy.
     let (properties, unchanged) = match change {
         Change::Create { data, .. } => {
-            let entries = decode(data).into_properties().into_entries();
+            let entries = decode_verbatim(data).into_properties().into_entries();
             let secrets = secrets.among(&[&entries]);
             let added = entries
                 .into_iter()

@@ -183,10 +183,8 @@ fn alike(old: &[Value], removed: &[usize], new: &[Value], added: &[usize]) -> Ve
 fn likeness(old: &Value, new: &Value) -> usize {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
-            let has = |(key, value): &&(_, Value)| {
-                let place = new.binary_search_by(|(other, _)| other.cmp(key));
-                place.is_ok_and(|place| new[place].1 == *value)
-            };
+            let new: BTreeMap<_, _> = new.iter().map(|(key, value)| (key, value)).collect();
+            let has = |(key, value): &&(_, Value)| new.get(key) == Some(&value);
             // One pair with much in common is worth more than two with little.
             old.iter().filter(has).count().pow(2)
         }

@@ -323,7 +323,7 @@ fn embedded_json_strings_are_compared_structurally() {
     let compact = json.replace(' ', "");
     let reordered = format!("{{\"z\":1,{}}}", &compact[1..compact.len() - 7]);
     insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&compact)), @"~ x: only the whitespace in its JSON differs");
-    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&reordered)), @"~ x: only the formatting of its JSON differs, such as the order of keys");
+    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&reordered)), @"~ x: the order of the keys differs");
     insta::assert_snapshot!(of_property(&quoted(&json), &json.replace(" 70,", "")), @"
     ~ x: JSON text -> object
     - x.hosts[70] = 70

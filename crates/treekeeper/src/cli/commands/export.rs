@@ -54,8 +54,9 @@ const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "outp
 
 /// Write a live subtree to files
 ///
-/// A tree file holds properties, so importing it rewrites JSON: the key order and the spacing can change. With
-/// `--layout files`, the data of a subtree are copied unchanged. Neither form has ACLs; --acl exports those.
+/// A tree file holds properties, so importing it rewrites JSON: the spacing and the order of top-level keys can
+/// change. With `--layout files`, the data of a subtree are copied unchanged. Neither form has ACLs;
+/// --acl exports those.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExportArgs {
@@ -315,6 +316,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         python2: options.python2,
         all: options.all,
         values: values_directory(options)?,
+        ..PrintOptions::default()
     };
     let exported = subtree.export(&print_options, &rules.parse_limits);
     let Exported {

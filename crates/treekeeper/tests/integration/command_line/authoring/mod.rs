@@ -11,6 +11,7 @@ pub(super) mod fmt;
 pub(super) mod init;
 mod init_add;
 pub(super) mod init_applications;
+mod json_meaning;
 mod real_repositories;
 pub(super) mod sarif;
 pub(super) mod validate;

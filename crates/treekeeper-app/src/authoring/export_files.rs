@@ -6,8 +6,9 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use treekeeper_core::adoption::{Additions, NEW_SETTINGS, mount_section};
+use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
+use treekeeper_model::{Layout, Mount, NAMED_MAX, SharedBytes, ZnodePath, file_path, listed, printable};
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
@@ -182,19 +183,40 @@ pub(super) fn check_mountable(at: &ZnodePath, run_time_root: Option<&str>) -> Re
     Ok(())
 }
 
-/// Writes the files of a mount, and adds the mount to the repository file in the working directory, unless it is
-/// there already.
+/// Returns ACL rules as sections of a repository file.
+///
+/// # Errors
+/// Fails if a znode lacks the rule that it needs, since a sync could then create it with a wider ACL.
+pub fn acl_sections(rules: &ExportedRules) -> Result<String, Problem> {
+    if rules.left_out.is_empty() {
+        return Ok(rules.sections());
+    }
+    let named: Vec<_> = rules.left_out.iter().map(|path| printable(path)).collect();
+    Err(Problem::error(format!(
+        "no [[acl.rule]] can keep the ACL of {}: the ACL is unreadable, or no glob can name the path; \
+         nothing was written",
+        listed(&named, NAMED_MAX)
+    ))
+    .with_code(Code::EXPORT_INCOMPLETE)
+    .with_hint("adopt the other subtrees individually with `treekeeper init --add PATH`"))
+}
+
+/// Writes the files of a mount, and adds the mount and its ACL rules to the repository file in the working directory,
+/// unless they are there already.
 ///
 /// # Errors
 /// Fails if the repository file is unusable or has a different mount at the same znode, or as [`write()`] does. No
 /// file is left behind.
-pub fn write_mounted(files: &[(String, SharedBytes)], place: &Path, mount: &Mount) -> Result<(), Problem> {
+pub fn write_mounted(
+    files: &[(String, SharedBytes)],
+    place: &Path,
+    mount: &Mount,
+    acl_rules: &ExportedRules,
+) -> Result<(), Problem> {
     let file = RepositoryFile::read(Path::new(""))?;
     let declared = &file.settings.mounts;
-    if declared.iter().any(|known| known.mount == *mount) {
-        return write(files, place);
-    }
-    if declared.iter().any(|known| known.mount.at == mount.at) {
+    let is_declared = declared.iter().any(|known| known.mount == *mount);
+    if !is_declared && declared.iter().any(|known| known.mount.at == mount.at) {
         let at = printable(mount.at.as_str());
         return Err(
             Problem::error(format!("{SETTINGS_FILE} already has a different mount at {at}"))
@@ -203,10 +225,18 @@ pub fn write_mounted(files: &[(String, SharedBytes)], place: &Path, mount: &Moun
         );
     }
 
-    let additions = Additions {
-        mounts: format!("\n{}", mount_section(&mount.at, &mount.from, mount.layout)),
+    let mut additions = Additions {
+        acl_rules: acl_sections(acl_rules)?,
         ..Additions::default()
     };
+    if acl_rules.are_in(&file.settings.acl_rules) {
+        additions.acl_rules.clear();
+    }
+    if !is_declared {
+        additions.mounts = format!("\n{}", mount_section(&mount.at, &mount.from, mount.layout));
+    } else if additions.acl_rules.is_empty() {
+        return write(files, place);
+    }
     let settings = file.extended(NEW_SETTINGS, &additions)?;
     write_then(files, place, || Ok(file.write(&settings)?))
 }

@@ -62,6 +62,7 @@ impl RepositoryFile {
             text.add_to_section(&["ownership", "json"], comment, &additions.json);
         }
         text.append(&additions.validate);
+        text.append(&additions.acl_rules);
 
         // Never write a file that a sync would reject.
         let bytes = [mark, text.text.as_bytes()].concat();

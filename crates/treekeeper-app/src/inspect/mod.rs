@@ -3,6 +3,7 @@
 //! Secrets are masked only on request, because these functions return the actual data. The exception is the
 //! hash of a digest in a backup, which is never shown.
 
+pub mod acls;
 pub mod blame;
 pub(super) mod blame_input;
 pub mod browse;
@@ -12,14 +13,13 @@ pub mod places;
 pub(super) mod znode_comparison;
 
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};
-use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
 use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
-use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Subtrees, Value, ZnodePath, printable};
+use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_sources::layer::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
@@ -142,46 +142,6 @@ impl Subtree {
             .collect()
     }
 
-    /// Reads the ACLs, and returns rules that describe them.
-    ///
-    /// # Errors
-    /// Fails if the session is lost.
-    pub async fn acl_rules(&self, session: &Session) -> Result<ExportedRules, Problem> {
-        let paths = self.exported_paths();
-        let found = zk::found_acls(session, &paths).await?;
-        let own = zk::survey(session, Scope::default())
-            .await?
-            .session
-            .unwrap_or_default();
-        Ok(ExportedRules::of(paths.into_iter().zip(found), &own))
-    }
-
-    /// Reads the ACLs, and returns the rules for those that a copy of the subtree would not inherit.
-    ///
-    /// # Errors
-    /// Fails if the session is lost.
-    pub async fn acl_exceptions(&self, session: &Session) -> Result<ExportedRules, Problem> {
-        let mut copied = Subtrees::default();
-        copied.insert(self.path.clone());
-        let mut paths = self.exported_paths();
-        paths.push(self.path.parent().unwrap_or_else(ZnodePath::root));
-        let found = zk::found_acls(session, &paths).await?;
-        Ok(ExportedRules::of_exceptions(
-            &paths.into_iter().zip(found).collect(),
-            &copied,
-            &[],
-        ))
-    }
-
-    /// Returns the persistent znodes, without the root and without reserved znodes that were not asked for.
-    fn exported_paths(&self) -> Vec<ZnodePath> {
-        let nodes = self.tree.walk_from(self.node());
-        let lasting = nodes.filter(|id| self.tree.content(*id).ephemeral_owner.is_none());
-        let mut paths: Vec<ZnodePath> = lasting.map(|id| self.tree.path(id)).collect();
-        paths.retain(|path| !path.is_root() && (!path.is_reserved() || self.path.is_reserved()));
-        paths
-    }
-
     /// Reads the ACLs, and returns the permissions that any client has in the subtree.
     ///
     /// # Errors
@@ -215,7 +175,7 @@ impl Subtree {
     pub fn application_notes(&self, mut survey: Survey, rules: &Rules) -> ApplicationNotes {
         let adopter = Adopter {
             rules,
-            is_decrypted: &|_| false,
+            exclusion: &|_| None,
         };
         let within = Some(&self.path).filter(|path| !path.is_root());
         let (roots, mut state) = adopter.adopt_all(&mut self.tree.clone(), &mut survey, within);

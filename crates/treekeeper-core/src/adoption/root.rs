@@ -20,8 +20,6 @@ use super::{FormatRule, SkipKind, Skipped, Survey, System, formats, key_values, 
 /// ZooKeeper appends this many digits to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
 
-const DECRYPTED: &str = "the znode contains data that treekeeper decrypted";
-
 /// How a subtree is kept in the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
@@ -79,8 +77,8 @@ pub struct ExistingDirectory {
 /// The converter of subtrees into files.
 pub struct Adopter<'a> {
     pub rules: &'a Rules,
-    /// Says whether treekeeper has ever written decrypted data to a znode.
-    pub is_decrypted: &'a dyn Fn(&ZnodePath) -> bool,
+    /// Says why a znode must stay out of the repository, whatever its data are.
+    pub exclusion: &'a dyn Fn(&ZnodePath) -> Option<&'static str>,
 }
 
 impl Adopter<'_> {
@@ -128,8 +126,8 @@ impl Adopter<'_> {
         adopted.detach_ignored(tree, top);
 
         check_has_values(tree, top, system)?;
-        if (self.is_decrypted)(&adopted.path) {
-            return Err(Skipped::new(&adopted.path, DECRYPTED));
+        if let Some(reason) = (self.exclusion)(&adopted.path) {
+            return Err(Skipped::new(&adopted.path, reason));
         }
         // A subtree of an unknown application is skipped if it looks like runtime state.
         if system == System::Other
@@ -374,8 +372,8 @@ impl AdoptedSubtree {
             } else if node.is_unread() {
                 self.ignored
                     .push(Skipped::new(&path, "the znode's ACL denies read access"));
-            } else if (adopter.is_decrypted)(&path) {
-                self.ignored.push(Skipped::new(&path, DECRYPTED));
+            } else if let Some(reason) = (adopter.exclusion)(&path) {
+                self.ignored.push(Skipped::new(&path, reason));
             } else if is_secret_znode(&path, &node.data, names, data_at) {
                 let line = first_secret(&path, &node.data, names);
                 let member = secret_member(&path, &node.data, names);

@@ -30,6 +30,8 @@ pub struct Additions {
     pub json: String,
     /// `[[validate]]` sections, each after an empty line.
     pub validate: String,
+    /// `[[acl.rule]]` sections, each after an empty line.
+    pub acl_rules: String,
 }
 
 impl Additions {

@@ -32,7 +32,7 @@ pub(crate) struct InitReply {
     configuration_parts: Vec<Overridable>,
     /// Managed znodes that no validation rule checks, because they do not parse.
     unvalidated: Vec<Skipped>,
-    /// The lines for the repository file that keep the ACLs that differ from their parents'.
+    /// The lines of the repository file that keep the ACLs that a new znode would not inherit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     acl_rules: Vec<String>,
 
@@ -149,7 +149,13 @@ impl InitReply {
             secrets: secrets.clone().map(|it| it.path.as_str().to_owned()).collect(),
             secret_lines: secrets.map(secret).collect(),
             unvalidated: roots.iter().flat_map(|root| root.unvalidated.clone()).collect(),
-            acl_rules: found.acl_rules().text().lines().map(str::to_owned).collect(),
+            acl_rules: found
+                .acl_rules()
+                .sections()
+                .trim_start()
+                .lines()
+                .map(str::to_owned)
+                .collect(),
             next,
             // Suggest a `[solr]` section if configsets were adopted and none is configured.
             solr: (has_solr && matches!(settings.solr(), Ok(None)))
@@ -236,7 +242,7 @@ impl InitReply {
                 self.secret_advice().iter().map(alone).collect(),
             ),
             (
-                "To keep ACLs that differ from the parent's ACL, add these rules to treekeeper.toml:",
+                "ACL rules in treekeeper.toml:",
                 self.acl_rules.iter().map(alone).collect(),
             ),
             (

@@ -1,11 +1,8 @@
 //! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
 
-use std::collections::BTreeMap;
-
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};
-use treekeeper_core::report::acl_rules::ExportedRules;
-use treekeeper_model::acl::Identity;
+use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, RUN_TIME_ROOTS, RuleSource, SecretPaths,
@@ -13,11 +10,12 @@ use treekeeper_model::{
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Scope;
-use treekeeper_sync::plan::acls::FoundAcl;
 
 use crate::authoring::export_files::check_mountable;
 use crate::engine::Updates;
+use crate::inspect::acls::{known_identities, live_acls};
 use crate::problem::Problem;
+use crate::settings::principals::Principals;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, SessionOptions, ZkError};
 
 /// How many znodes are listed at once.
@@ -28,6 +26,9 @@ const LEVELS_MAX: usize = 10;
 /// The children of a znode with more than this are not listed.
 const CHILDREN_MAX: usize = 100;
 
+const DECRYPTED: &str = "the znode contains data that treekeeper decrypted";
+const NO_ACL_RULE: &str = "the znode has its own ACL, and no [[acl.rule]] can name its path";
+
 /// The contents of a cluster.
 #[derive(Debug, Default)]
 pub struct ClusterScan {
@@ -36,12 +37,12 @@ pub struct ClusterScan {
     /// The names of the top-level znodes.
     pub tops: Vec<String>,
     /// The ACLs of the adopted znodes and of their parents.
-    acls: BTreeMap<ZnodePath, FoundAcl>,
-    identities: Vec<Identity>,
+    acls: LiveAcls,
+    identities: KnownIdentities,
 }
 
 impl ClusterScan {
-    /// Returns the rules that keep the ACLs of the adopted znodes, where those differ from their parents'.
+    /// Returns the rules that keep the ACLs of the adopted znodes, where a new znode would not inherit them.
     pub fn acl_rules(&self) -> ExportedRules {
         let mut adopted = Subtrees::default();
         for root in &self.roots {
@@ -60,6 +61,7 @@ pub async fn inspect(
     session: &Session,
     connection: &SessionOptions,
     rules: &Rules,
+    principals: Principals,
     within: Option<&ZnodePath>,
     updates: &Updates,
 ) -> Result<ClusterScan, Problem> {
@@ -102,9 +104,16 @@ pub async fn inspect(
         let within = |chroot: &ZnodePath| path.names().fold(chroot.clone(), |path, name| path.join(name));
         decrypted.iter().any(|(chroot, paths)| paths.has(&within(chroot)))
     };
+    let unnamable = unnamable_acls(session, &tree).await?;
+    let exclusion = |path: &ZnodePath| {
+        if is_decrypted(path) {
+            return Some(DECRYPTED);
+        }
+        (unnamable.differs_from_parent(path) && subtree_glob(path).is_none()).then_some(NO_ACL_RULE)
+    };
     let adopter = Adopter {
         rules,
-        is_decrypted: &is_decrypted,
+        exclusion: &exclusion,
     };
     let (roots, skipped) = adopter.adopt_all(&mut tree, &mut survey, within);
     if let Some(path) = within
@@ -114,7 +123,6 @@ pub async fn inspect(
     }
     let mut managed = Vec::new();
     for root in roots.iter().filter(|root| !root.files.is_empty()) {
-        managed.extend(root.path.parent());
         managed.extend(
             tree.find(&root.path)
                 .into_iter()
@@ -122,18 +130,26 @@ pub async fn inspect(
                 .map(|id| tree.path(id)),
         );
     }
-    let found = zk::found_acls(session, &managed).await?;
-    let identities = zk::survey(session, Scope::default())
-        .await?
-        .session
-        .unwrap_or_default();
     Ok(ClusterScan {
         roots,
         skipped,
         tops,
-        acls: managed.into_iter().zip(found).collect(),
-        identities,
+        acls: live_acls(session, managed).await?,
+        identities: known_identities(session, principals).await?,
     })
+}
+
+/// Reads the ACLs of the znodes that no glob can name.
+async fn unnamable_acls(session: &Session, tree: &LiveTree) -> Result<LiveAcls, ZkError> {
+    let paths = tree
+        .walk()
+        .filter(|id| *id != tree.root())
+        .map(|id| tree.path(id));
+    live_acls(
+        session,
+        paths.filter(|path| subtree_glob(path).is_none()).collect(),
+    )
+    .await
 }
 
 /// Returns why the subtree that the operator has named is not adopted, with the next step.

@@ -15,12 +15,14 @@ use treekeeper_app::authoring::{export_files as files, export_secrets};
 use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
 use treekeeper_app::git::SETTINGS_FILE;
 use treekeeper_app::inspect::Subtree;
+use treekeeper_app::inspect::acls::known_identities;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
 use treekeeper_core::adoption::{Skipped, unsearched_files};
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::znode_path;
@@ -71,8 +73,8 @@ pub struct ExportArgs {
     /// Write files that can be mounted, instead of a tree file
     #[arg(long, value_name = "LAYOUT", value_parser = choice::<Layout>(), requires = "directory", conflicts_with_all = NOT_IN_A_LAYOUT)]
     layout: Option<Layout>,
-    /// Also add a [[mount]] to the repository file in the working directory, so that a sync recreates the same
-    /// znodes
+    /// Also add a [[mount]] and its ACL rules to the repository file in the working directory, so that a sync
+    /// recreates the same znodes
     #[arg(long, requires = "layout", conflicts_with_all = NOT_IN_A_LAYOUT)]
     mount: bool,
     /// Include ephemeral znodes
@@ -122,8 +124,11 @@ pub fn run(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
 /// Prints or writes the ACLs of the subtree as rules.
 fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let path = znode_path(&options.path)?;
-    let rules = block_on(on_session(&global.settings()?.connection()?, async |session| {
-        Subtree::read(session, &path).await?.acl_rules(session).await
+    let settings = global.settings()?;
+    let rules = block_on(on_session(&settings.connection()?, async |session| {
+        let subtree = Subtree::read(session, &path).await?;
+        let known = known_identities(session, settings.principals().unwrap_or_default()).await?;
+        Ok(subtree.acl_rules(&subtree.acls(session).await?, &known))
     }))?;
 
     let is_complete = rules.left_out.is_empty();
@@ -150,30 +155,32 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     Ok(if is_complete { Exit::Done } else { Exit::Error })
 }
 
-/// Reads the subtree whose data are exported, and warns of its ACLs, decrypted data and applications' state.
-///
-/// Also returns the cluster's layers: the configured ones, or else those of its last sync.
+/// A subtree whose data are exported.
+struct Source {
+    subtree: Subtree,
+    acls: LiveAcls,
+    identities: KnownIdentities,
+    /// The cluster's layers: the configured ones, or else those of its last sync.
+    layers: String,
+}
+
+/// Reads the subtree whose data are exported, and warns of its decrypted data and applications' state.
 fn read(
     settings: &Settings,
     connection: &SessionOptions,
     path: &ZnodePath,
     rules: &Rules,
-) -> Result<(Subtree, String), Problem> {
-    let (subtree, acls, survey, synced_layers) = block_on(on_session(connection, async |session| {
-        let subtree = Subtree::read(session, path).await?;
-        let acls = subtree.acl_exceptions(session).await?;
-        // A client that may not list the root still gets the evidence of the subtree itself.
-        let survey = recognized_applications(session, path).await.unwrap_or_default();
-        let synced_layers = zk::synced_layers(session).await?;
-        Ok((subtree, acls, survey, synced_layers))
-    }))?;
-    if let Some(differences) = acls.differences() {
-        say::warning(&hints::text(&phrase!(
-            "{}, which a copy would get instead; `treekeeper export --acl {}` writes the ACLs as rules",
-            differences,
-            path.as_str()
-        )));
-    }
+) -> Result<Source, Problem> {
+    let (subtree, acls, identities, survey, synced_layers) =
+        block_on(on_session(connection, async |session| {
+            let subtree = Subtree::read(session, path).await?;
+            let acls = subtree.acls(session).await?;
+            let identities = known_identities(session, settings.principals().unwrap_or_default()).await?;
+            // A client that may not list the root still gets the evidence of the subtree itself.
+            let survey = recognized_applications(session, path).await.unwrap_or_default();
+            let synced_layers = zk::synced_layers(session).await?;
+            Ok((subtree, acls, identities, survey, synced_layers))
+        }))?;
     let notes = subtree.application_notes(survey, rules);
     warn_of_state(&notes.state);
     for warning in &notes.ignored_writes {
@@ -193,7 +200,26 @@ fn read(
         Some(layers) if configured == "." => layers,
         _ => configured,
     };
-    Ok((subtree, layers))
+    Ok(Source {
+        subtree,
+        acls,
+        identities,
+        layers,
+    })
+}
+
+/// Warns that a copy of the subtree at `top` would lose the ACLs of these znodes.
+fn warn_of_acls(top: &ZnodePath, paths: &[ZnodePath]) {
+    if paths.is_empty() {
+        return;
+    }
+    let named: Vec<_> = paths.iter().map(|path| printable(path.as_str())).collect();
+    say::warning(&hints::text(&phrase!(
+        "the ACL of {} differs from the parent's ACL, which a copy would get instead; \
+         `treekeeper export --acl {}` writes the ACLs as rules",
+        listed(&named, NAMED_MAX),
+        top.as_str()
+    )));
 }
 
 /// Warns of the exported znodes that `init` would leave to applications.
@@ -239,14 +265,23 @@ fn export_files(
     };
 
     let rules = settings.rules();
-    let (subtree, layers) = read(&settings, &connection, &path, &rules)?;
+    let Source {
+        subtree,
+        acls,
+        identities,
+        layers,
+    } = read(&settings, &connection, &path, &rules)?;
+    let acl_rules = subtree.mount_rules(&acls, &identities);
+    if mount.is_none() {
+        warn_of_acls(&path, &subtree.with_own_acls(&acls));
+    }
     let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &rules);
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
     if is_written {
         match &mount {
             Some(mount) => {
-                files::write_mounted(&exported.files, directory, mount)?;
+                files::write_mounted(&exported.files, directory, mount, &acl_rules)?;
                 if let Some(warning) = files::unread_file_warning(Path::new(SETTINGS_FILE), &layers) {
                     say::warning(&warning);
                 }
@@ -264,7 +299,15 @@ fn export_files(
     if is_written && !global.quiet {
         let shown = directory.to_string_lossy();
         let mounted = if options.mount {
-            format!("; mounted at {} in {SETTINGS_FILE}", printable(path.as_str()))
+            let with = if acl_rules.rules.is_empty() {
+                ""
+            } else {
+                ", with ACL rules"
+            };
+            format!(
+                "; mounted at {} in {SETTINGS_FILE}{with}",
+                printable(path.as_str())
+            )
         } else {
             String::new()
         };
@@ -309,7 +352,13 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?;
     let path = znode_path(&options.path)?;
     let rules = settings.rules();
-    let (subtree, layers) = read(&settings, &connection, &path, &rules)?;
+    let Source {
+        subtree,
+        acls,
+        layers,
+        ..
+    } = read(&settings, &connection, &path, &rules)?;
+    warn_of_acls(&path, &subtree.with_own_acls(&acls));
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),

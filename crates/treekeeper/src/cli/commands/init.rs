@@ -7,6 +7,7 @@ use std::sync::Arc;
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::clone_repository::{Access, RecordedCluster};
+use treekeeper_app::authoring::export_files::acl_sections;
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
 use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
@@ -78,8 +79,10 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
                 None => init::check_is_new(&options.directory)?,
             }
         }
-        let inspect =
-            async |updates| init::inspect(session, &connection, &rules, added.as_ref(), &updates).await;
+        let principals = settings.principals().unwrap_or_default();
+        let inspect = async |updates| {
+            init::inspect(session, &connection, &rules, principals, added.as_ref(), &updates).await
+        };
         let found = shown(global.quiet, &mut |_| {}, inspect).await?;
         Ok((synced_layers, existing, found))
     }))?;
@@ -96,6 +99,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     if has_files {
         warnings = adoption_warnings(&settings, &target, &mut found);
         let mut repository = repository(&found.roots, &target.destination);
+        repository.settings.acl_rules = acl_sections(&found.acl_rules())?;
         repository.readme += &commands.readme_steps(&settings, synced_layers.as_deref());
         places.clone_from(&repository.places);
         let unencrypted = target.encryption_warnings(&repository);
@@ -196,9 +200,6 @@ fn adoption_warnings(settings: &Settings, target: &Target, found: &mut ClusterSc
         warnings.extend(root.ignored_writes());
         warnings.extend(unsearched_files(&root.path, &root.files));
     }
-    warnings.extend(found.acl_rules().differences().map(|differences| {
-        format!("{differences}; without an [[acl.rule]], a deleted znode is re-created with the parent's ACL")
-    }));
     warnings
 }
 

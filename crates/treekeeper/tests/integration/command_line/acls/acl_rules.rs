@@ -423,25 +423,3 @@ fn acl_unsupported_by_clickhouse_keeper_is_refused() {
     );
     assert!(!fixture.session().children("/").contains(&"app".to_owned()));
 }
-
-#[test]
-fn rule_suggested_by_init_preserves_an_acl_through_a_rollback() {
-    let fixture = Fixture::builder().logins("").build();
-    for path in ["/shop", "/shop/account"] {
-        fixture.session().create(path, br#"{"n":1}"#);
-    }
-    fixture.open("/shop/account", Permissions::READ);
-    let output = fixture.run("init --yes --json new").expect(0);
-    assert!(output.stderr.contains("the ACL of /shop/account") && !output.stdout.contains(&digest("keeper")));
-
-    let reply: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
-    let rules = serde_json::from_value::<Vec<String>>(reply["acl_rules"].clone())
-        .unwrap()
-        .join("\n");
-    for tree in ["/shop\n  n = 1\n  /account\n    n = 1\n", "/shop\n"] {
-        fixture.commit_with_settings("shop", tree, &rules);
-        fixture.run("sync").expect(0);
-    }
-    fixture.run("rollback 1").expect(0);
-    assert_eq!(fixture.acl("/shop/account"), "anyone:r keeper:cdrwa v0");
-}

@@ -140,6 +140,10 @@ pub enum LiftBlocker {
     WiderAcl,
     /// Another client could replace a znode while decrypted data is written to it.
     Replaceable,
+    /// An import needs an identity to close a new znode.
+    ImportIdentity,
+    /// An import would write closed data to a znode that anyone can read.
+    ImportTarget,
 }
 
 /// A retry, and its cause or precondition.

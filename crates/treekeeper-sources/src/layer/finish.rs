@@ -50,6 +50,7 @@ pub(super) fn finish(
         Ok(Graft {
             desired: DesiredTree::new(tree, Arc::new(roots)),
             live_parents,
+            closed: Vec::new(),
         })
     } else {
         Err(finisher.diagnostics)

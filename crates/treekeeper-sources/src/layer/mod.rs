@@ -118,6 +118,8 @@ pub struct Graft {
     /// Nodes of `desired` that no file defines and that only occur in paths such as `/a/b`: they must already be live,
     /// are never written, and their other children are never trimmed.
     pub live_parents: Vec<ZnodePath>,
+    /// The subtrees of `desired` that must not be readable by anyone.
+    pub closed: Vec<ZnodePath>,
 }
 
 /// Returns the desired tree of `files`, and all diagnostics about them.

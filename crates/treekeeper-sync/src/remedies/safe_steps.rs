@@ -113,6 +113,8 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
              machine configuration"
             .into(),
         LiftBlocker::Replaceable
+        | LiftBlocker::ImportIdentity
+        | LiftBlocker::ImportTarget
         | LiftBlocker::Principal
         | LiftBlocker::OpenAcl
         | LiftBlocker::MaskedAcl
@@ -321,6 +323,14 @@ fn of_acls(lift: &LiftBlocker) -> String {
         LiftBlocker::WiderAcl => {
             "find out who changed the ACL; then set `mode = \"enforce\"` in [acl] so that the sync restricts \
              the ACL first, or add the principal to the rule"
+        }
+        LiftBlocker::ImportIdentity => {
+            "give treekeeper an identity in [auth] of the machine configuration; if anyone may read the \
+             data, delete the `# closed` comment instead"
+        }
+        LiftBlocker::ImportTarget => {
+            "restrict the znode with `zkCli.sh setAcl`; if anyone may read the data, delete the `# closed` \
+             comment instead"
         }
         LiftBlocker::Replaceable => {
             "grant `c` and `d` on the znode to `self` and not to `anyone`; alternatively, revoke `d` and `a` \

@@ -5,6 +5,7 @@ mod adopted;
 mod allowances;
 mod approval;
 mod checks;
+mod closed_imports;
 mod compare;
 mod configsets;
 mod conflicts;
@@ -186,6 +187,7 @@ async fn make_draft(
     let solr = configsets::check(run, reading, deployment, &mut plan, live, progress).await?;
     let store_refusal = progress.backup.acl_refusal.as_deref();
     let acls = acls::check(run, reading, deployment, &mut plan, live, store_refusal).await?;
+    let unclosed = closed_imports::check(run, reading.operation, &mut plan).await?;
 
     // A create carries its ACL, so batches must have room for the largest one.
     let bytes = |acl: &Arc<Acl>| WireSizes::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
@@ -208,6 +210,7 @@ async fn make_draft(
     };
     draft.blockers.extend(solr.blockers(&run.receipt));
     draft.blockers.extend(acls.blockers);
+    draft.blockers.extend(unclosed);
     Ok(Draft {
         solr,
         identities: acls.identities,

@@ -75,6 +75,11 @@ pub enum AclFault {
     #[error("decrypted data is not written to {}, because another client could replace that znode during the \
              write", printable(_0.as_str()))]
     Replaceable(ZnodePath),
+    /// An import has no identity to which it could restrict a new znode.
+    #[error("the file marks {} as closed, but anyone could read the new znode", printable(_0.as_str()))]
+    CannotClose(ZnodePath),
+    #[error("the file marks {} as closed, but anyone can read the existing znode", printable(_0.as_str()))]
+    NotClosed(ZnodePath),
 }
 
 fn excess(entries: &[String]) -> String {
@@ -111,7 +116,9 @@ impl AclFault {
             AclFault::Exposes(..)
             | AclFault::ExposesSecret(_)
             | AclFault::ExceedsRule(..)
-            | AclFault::Replaceable(_) => Code::WORLD_READABLE,
+            | AclFault::Replaceable(_)
+            | AclFault::CannotClose(_)
+            | AclFault::NotClosed(_) => Code::WORLD_READABLE,
         }
     }
 
@@ -130,6 +137,8 @@ impl AclFault {
             AclFault::ExposesSecret(_) => LiftBlocker::OpenAcl,
             AclFault::ExceedsRule(..) => LiftBlocker::WiderAcl,
             AclFault::Replaceable(_) => LiftBlocker::Replaceable,
+            AclFault::CannotClose(_) => LiftBlocker::ImportIdentity,
+            AclFault::NotClosed(_) => LiftBlocker::ImportTarget,
         }
     }
 }

@@ -54,6 +54,11 @@ pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<Impo
     } else {
         BTreeSet::new()
     };
+    let closed = if diagnostics.is_empty() {
+        treefile::closed_znodes(&tree)
+    } else {
+        Vec::new()
+    };
     let merged = merge_at(vec![tree], Overlay::Merge, &rules.layer_limits, base);
     let mut graft = match merged {
         Ok(graft) if diagnostics.is_empty() => graft,
@@ -63,6 +68,7 @@ pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<Impo
     for scope in Arc::make_mut(&mut graft.desired.roots).values_mut() {
         *scope = RootScope::Trim;
     }
+    graft.closed = closed;
     Ok(ImportedTree { graft, skipped })
 }
 

@@ -46,8 +46,21 @@ impl Subtree {
         paths
     }
 
+    /// Returns the znodes that not everyone can read, unless they inherit that within the subtree.
+    pub fn closed(&self, acls: &LiveAcls) -> BTreeSet<ZnodePath> {
+        let copied = self.copied();
+        let readable = self
+            .tree
+            .walk_from(self.node())
+            .filter(|id| !self.tree.content(*id).is_unread());
+        let paths = readable.map(|id| self.tree.path(id));
+        paths
+            .filter(|path| !path.is_root() && acls.is_closed_by_itself(path, &copied))
+            .collect()
+    }
+
     /// Returns the persistent znodes, without the root and without reserved znodes that were not asked for.
-    fn exported_paths(&self) -> Vec<ZnodePath> {
+    pub fn exported_paths(&self) -> Vec<ZnodePath> {
         let nodes = self.tree.walk_from(self.node());
         let lasting = nodes.filter(|id| self.tree.content(*id).ephemeral_owner.is_none());
         let mut paths: Vec<ZnodePath> = lasting.map(|id| self.tree.path(id)).collect();

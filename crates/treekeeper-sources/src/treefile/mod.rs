@@ -4,6 +4,7 @@
 //! layers, plans or ZooKeeper.
 
 mod canonical;
+mod closed;
 pub mod diagnostic;
 pub(crate) mod edit;
 mod encoder;
@@ -27,6 +28,7 @@ mod tree;
 mod warnings;
 
 pub use canonical::{canonical, changes};
+pub use closed::closed_znodes;
 pub use diagnostic::{Diagnostic, Label};
 pub use encoder::encode_file;
 pub use export::{Exported, LeftOut, export, is_zc_zk_tree};

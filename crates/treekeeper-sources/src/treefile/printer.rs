@@ -6,8 +6,11 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use treekeeper_model::python::{Prefix, write_lines, write_repr, write_repr_text};
-use treekeeper_model::{KeyOrder, LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
+use treekeeper_model::{
+    KeyOrder, LiveTree, NodeId, Properties, Text, Value, ZnodePath, decode, file_path, unprintable,
+};
 
+use super::closed::MARK;
 use super::diagnostic::escape;
 use super::filed::ValueFiles;
 use super::lines::{self, Line};
@@ -29,6 +32,8 @@ pub struct PrintOptions {
     pub values: Option<String>,
     /// Whether an export keeps the order of nested keys, outside the trees that it recognizes as those of zc.zk.
     pub key_order: KeyOrder,
+    /// The znodes to mark as closed.
+    pub closed: BTreeSet<ZnodePath>,
 }
 
 /// Returns whether a top-level node is left out when the root is printed.
@@ -176,6 +181,9 @@ impl<'a> Printer<'a> {
             && !matches!(lines::read_back(&line), Some(Line::Node { name: read, .. }) if read == name)
         {
             self.printed.misread.push(id);
+        }
+        if !self.options.closed.is_empty() && self.options.closed.contains(&self.tree.path(id)) {
+            self.line(id, indent, MARK);
         }
         self.printed.nodes.push(id);
         self.line(id, indent, &line);

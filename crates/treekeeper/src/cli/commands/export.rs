@@ -1,5 +1,6 @@
 //! `export`: the live tree as a tree file, as a directory of files, or as a snapshot.
 
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -58,7 +59,7 @@ const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "outp
 ///
 /// A tree file holds properties, so importing it rewrites JSON: the spacing and the order of top-level keys can
 /// change. With `--layout files`, the data of a subtree are copied unchanged. Neither form has ACLs;
-/// --acl exports those.
+/// --acl exports those. A tree file marks the znodes that not everyone can read, and `import` keeps them closed.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExportArgs {
@@ -222,6 +223,25 @@ fn warn_of_acls(top: &ZnodePath, paths: &[ZnodePath]) {
     )));
 }
 
+/// Warns of the ACLs that a tree file loses, or only marks as `closed`.
+fn warn_of_tree_file_acls(top: &ZnodePath, subtree: &Subtree, acls: &LiveAcls, closed: &BTreeSet<ZnodePath>) {
+    let mut unmarked = subtree.with_own_acls(acls);
+    unmarked.retain(|path| !closed.contains(path));
+    warn_of_acls(top, &unmarked);
+
+    let exported = subtree.exported_paths();
+    let marked = exported.iter().filter(|path| closed.contains(path));
+    let named: Vec<_> = marked.map(|path| printable(path.as_str())).collect();
+    if !named.is_empty() {
+        say::warning(&hints::text(&phrase!(
+            "not everyone can read {}; an import keeps the data closed, but a sync needs the rules that \
+             `treekeeper export --acl {}` writes",
+            listed(&named, NAMED_MAX),
+            top.as_str()
+        )));
+    }
+}
+
 /// Warns of the exported znodes that `init` would leave to applications.
 fn warn_of_state(state: &[Skipped]) {
     for skipped in state.iter().take(LEFT_OUT_SHOWN_MAX) {
@@ -358,13 +378,15 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         layers,
         ..
     } = read(&settings, &connection, &path, &rules)?;
-    warn_of_acls(&path, &subtree.with_own_acls(&acls));
+    let closed = subtree.closed(&acls);
+    warn_of_tree_file_acls(&path, &subtree, &acls, &closed);
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),
         python2: options.python2,
         all: options.all,
         values: values_directory(options)?,
+        closed,
         ..PrintOptions::default()
     };
     let exported = subtree.export(&print_options, &rules.parse_limits);

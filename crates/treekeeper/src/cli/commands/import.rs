@@ -17,7 +17,8 @@ use crate::cli::{reply, say};
 /// Load one tree file into the cluster, without git
 ///
 /// The properties in the file replace all existing properties of each imported znode. Reserved top-level
-/// znodes, such as /hosts in the export of a whole cluster, are skipped.
+/// znodes, such as /hosts in the export of a whole cluster, are skipped. A new znode that `export` has marked as
+/// closed is restricted to treekeeper's identity if anyone could read it otherwise.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
     /// Tree file, or - for standard input

@@ -173,3 +173,111 @@ fn rule_written_by_init_preserves_an_acl_through_a_rollback() {
     fixture.transcript("rollback 1", 0);
     assert_eq!(fixture.acl("/shop/open"), "anyone:r keeper:cdrwa v0");
 }
+
+/// Imports a text, and returns the output.
+fn import(target: &Fixture, text: &str, options: &str, status: i32) -> String {
+    let file = target.treekeeper.file("copy.zk", text);
+    target.transcript(format!("import {} {options}", file.display()).trim_end(), status)
+}
+
+/// Returns the export of a shop whose `/shop/signing` is closed.
+fn exported_shop() -> String {
+    shop("/shop/signing", &[("keeper", Permissions::ALL)]).printed(&["export", "/shop"])
+}
+
+#[test]
+fn export_marks_the_closed_znodes_that_their_parents_do_not_explain() {
+    let source = shop("/shop/signing", &[("keeper", Permissions::ALL)]);
+    source.keeper().create("/shop/signing/narrow", b"{}");
+    close(&source, "/shop/signing/narrow", &[("keeper", Permissions::READ)]);
+    assert_snapshot!(source.transcript("export /shop", 0), @r"
+    /shop
+      n = 1
+      /open
+        n = 1
+      # closed: not everyone can read this znode
+      /signing
+        n = 1
+        # closed: not everyone can read this znode
+        /narrow
+        /old
+          n = 1
+    warning: not everyone can read /shop/signing, /shop/signing/narrow; an import keeps the data closed, but a sync needs the rules that `treekeeper export --acl /shop` writes
+    ");
+}
+
+#[test]
+fn import_closes_marked_znodes_to_its_own_identity() {
+    for own in [Permissions::ALL, Permissions::READ] {
+        let source = shop("/shop/signing", &[("keeper", own), ("app", Permissions::ALL)]);
+        for (export, copy) in [
+            ("export", "/at/shop/signing/old"),
+            ("export /shop --python2", "/at/shop/signing/old"),
+            ("export / --name all", "/at/all/shop/signing/old"),
+            ("export /shop/signing --name keys", "/at/keys/old"),
+            ("export /shop/signing/old", "/at/old"),
+        ] {
+            let target = cluster("");
+            target.session().create("/at", b"");
+            import(&target, &source.run(export).expect(0).stdout, "--at /at", 0);
+            assert_eq!(target.acl(copy), "keeper:cdrwa v0", "{export}");
+            assert!(!is_readable_by_anyone(&target, copy), "{export}");
+        }
+    }
+}
+
+#[test]
+fn import_closes_marked_znodes_despite_an_open_default_acl() {
+    let target = cluster("");
+    let login = target.repository.place("keeper");
+    target.configure(&format!(
+        "[auth]\nacl = 'open'\ndigest = {{ file = {login:?} }}\n"
+    ));
+    import(&target, &exported_shop(), "", 0);
+    let readable =
+        ["/shop/open", "/shop/signing", "/shop/signing/old"].map(|it| is_readable_by_anyone(&target, it));
+    assert_eq!(readable, [true, false, false]);
+}
+
+#[test]
+fn import_below_a_closed_parent_inherits_its_acl_unless_that_is_masked() {
+    let fixture = shop("/shop/signing", &[("keeper", Permissions::ALL)]);
+    let text = fixture.printed(&["export", "/shop/signing"]);
+    for (parent, own) in [
+        ("/admin", Permissions::ALL),
+        ("/masked", Permissions::READ | Permissions::CREATE),
+    ] {
+        fixture.session().create(parent, b"");
+        close(&fixture, parent, &[("keeper", own), ("app", Permissions::READ)]);
+    }
+
+    import(&fixture, &text, "--at /admin", 0);
+    assert_eq!(fixture.acl("/admin/signing/old"), "app:r keeper:cdrwa v0");
+    import(&fixture, &text, "--at /masked", 3);
+    assert!(!fixture.keeper().exists("/masked/signing"));
+}
+
+#[test]
+fn import_without_an_identity_is_refused() {
+    let target = Fixture::new();
+    assert_snapshot!(import(&target, &exported_shop(), "", 3), @r"
+    refused[TK1024]: the file marks /shop/signing as closed, but anyone could read the new znode (and 1 more of the same kind)
+    hint: give treekeeper an identity in [auth] of the machine configuration; if anyone may read the data, delete the `# closed` comment instead
+    ");
+    assert!(!target.session().exists("/shop"));
+}
+
+#[test]
+fn import_writes_marked_data_only_to_closed_znodes() {
+    let text = exported_shop().replace("n = 1", "n = 2");
+    let target = shop("/nothing", &[]);
+    assert_snapshot!(import(&target, &text, "", 3), @r"
+    refused[TK1024]: the file marks /shop/signing as closed, but anyone can read the existing znode (and 1 more of the same kind)
+    hint: restrict the znode with `zkCli.sh setAcl`; if anyone may read the data, delete the `# closed` comment instead
+    ");
+    assert_eq!(target.session().text("/shop/signing"), r#"{"n":1}"#);
+
+    close(&target, "/shop/signing", &[("keeper", Permissions::ALL)]);
+    import(&target, &text, "", 0);
+    assert_eq!(target.keeper().text("/shop/signing"), r#"{"n":2}"#);
+}

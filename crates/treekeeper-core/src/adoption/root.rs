@@ -417,7 +417,11 @@ impl AdoptedSubtree {
         // A tree file would own the ancestors of a nested subtree.
         let is_top_level = tree.parent(top) == tree.root();
         if self.system == System::Other && is_top_level && suits_tree_file(tree, top) {
-            let exported = export(tree, top, &PrintOptions::default(), &rules.parse_limits);
+            let options = PrintOptions {
+                lossless: Some(KeyOrder::Counts),
+                ..PrintOptions::default()
+            };
+            let exported = export(tree, top, &options, &rules.parse_limits);
             if exported.left_out.is_empty() {
                 self.form = Form::TreeFile;
                 self.files = one_file(exported.text);

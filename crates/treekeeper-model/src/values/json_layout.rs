@@ -2,7 +2,7 @@
 
 use serde::de::IgnoredAny;
 
-use crate::json_object;
+use super::codec::verbatim::decode_exact;
 
 /// An object or a list, as it is written.
 struct Container<'a> {
@@ -108,7 +108,7 @@ fn laid_out(value: &str, line: &str, step: &str) -> String {
 }
 
 fn is_same(one: &str, other: &str) -> bool {
-    let parsed = |value: &str| json_object(format!("{{\"value\":{value}}}").as_bytes());
+    let parsed = |value: &str| decode_exact(format!("{{\"value\":{value}}}").as_bytes());
     one == other || parsed(one) == parsed(other)
 }
 

@@ -218,10 +218,15 @@ impl Editor<'_> {
     /// Returns a znode alone as a tree file.
     fn exported(&self, path: &ZnodePath, data: &SharedBytes) -> Result<String, Reason> {
         let (tree, id) = alone(path, data);
-        let mut options = PrintOptions::default();
-        if self.zc_zk_trees.covers(path) {
-            options.key_order = KeyOrder::Ignored;
-        }
+        let order = if self.zc_zk_trees.covers(path) {
+            KeyOrder::Ignored
+        } else {
+            KeyOrder::Counts
+        };
+        let options = PrintOptions {
+            lossless: Some(order),
+            ..PrintOptions::default()
+        };
         let mut exported = treefile::export(&tree, id, &options, &self.copy.rules.parse_limits);
         match exported.left_out.pop() {
             Some(left_out) => Err(Reason::Inexpressible(left_out.reason)),

@@ -95,6 +95,9 @@ pub fn is_zc_zk_tree(tree: &LiveTree, top: NodeId) -> bool {
 
 /// Returns the znodes whose JSON would not survive as properties.
 fn kept_as_text(tree: &LiveTree, start: NodeId, options: &PrintOptions) -> BTreeSet<NodeId> {
+    let Some(usual_order) = options.lossless else {
+        return BTreeSet::new();
+    };
     let tops = if start == tree.root() {
         tree.children(start).collect()
     } else {
@@ -106,7 +109,7 @@ fn kept_as_text(tree: &LiveTree, start: NodeId, options: &PrintOptions) -> BTree
         let order = if is_zc_zk_tree(tree, top) {
             KeyOrder::Ignored
         } else {
-            options.key_order
+            usual_order
         };
         let ids = tree.walk_from(top);
         kept.extend(ids.filter(|id| !survives_as_properties(&tree.content(*id).data, order)));

@@ -30,8 +30,9 @@ pub struct PrintOptions {
     pub python2: bool,
     /// The directory, relative to the tree file, for long texts and binary data.
     pub values: Option<String>,
-    /// Whether an export keeps the order of nested keys, outside the trees that it recognizes as those of zc.zk.
-    pub key_order: KeyOrder,
+    /// Exports JSON as a text unless it survives as properties; `None` always writes properties, as zc.zk does.
+    /// The order never counts in a tree of zc.zk.
+    pub lossless: Option<KeyOrder>,
     /// The znodes to mark as closed.
     pub closed: BTreeSet<ZnodePath>,
 }

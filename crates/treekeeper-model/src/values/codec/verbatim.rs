@@ -9,9 +9,8 @@ use super::{decode, encode, write_json};
 use crate::{NodeData, Properties, SharedBytes, Text, Value};
 
 /// Whether the order of the keys in nested objects has a meaning.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOrder {
-    #[default]
     Counts,
     /// The order is arbitrary, as in the dictionaries of zc.zk.
     Ignored,

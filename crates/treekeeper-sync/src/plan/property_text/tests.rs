@@ -339,7 +339,7 @@ fn embedded_json_strings_are_compared_structurally() {
       - 402  "z": 1}
       + 402  "z": 1,}
     "#);
-    insta::assert_snapshot!(of_property(&quoted("{\"a\":1, \"b\":2}"), &quoted("{\"b\":2, \"a\":1}")), @r#"~ x = '{"a":1, "b":2}' -> '{"b":2, "a":1}'"#);
+    insta::assert_snapshot!(of_property(&quoted("{\"a\":1, \"b\":2}"), &quoted("{\"b\":2, \"a\":1}")), @"~ x: the order of the keys differs");
 }
 
 #[test]

@@ -28,7 +28,9 @@ use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Layout, NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable};
+use treekeeper_model::{
+    KeyOrder, Layout, NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
+};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_sources::treefile::{Exported, LeftOut, PrintOptions, statements};
 use treekeeper_sync::operation::Timestamp;
@@ -387,7 +389,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         all: options.all,
         values: values_directory(options)?,
         closed,
-        ..PrintOptions::default()
+        lossless: Some(KeyOrder::Counts),
     };
     let exported = subtree.export(&print_options, &rules.parse_limits);
     let Exported {

@@ -84,6 +84,7 @@ fn init_keeps_the_bytes_and_plans_show_changed_digits_and_order() {
 fn exported_json_imports_as_the_same_bytes() {
     let source = live();
     let exported = source.printed(&["export"]);
+    assert_eq!(source.printed(&["export", "--python2"]), exported);
     let target = Fixture::new();
     let import = |text: &str| {
         let file = target.treekeeper.file("copy.zk", text);

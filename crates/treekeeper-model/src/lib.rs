@@ -23,6 +23,7 @@ pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::Intent;
 pub use options::layers::Layers;
 pub use records::observed::{Observed, RecordFault};
+pub use records::reason::Reason;
 pub use records::{
     audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
     rewind, safeguards, skipped,

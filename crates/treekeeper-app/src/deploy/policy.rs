@@ -12,7 +12,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{
-    AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
+    AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, Reason, RuleSource, Share, ZnodePath,
+    printable,
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::{Overrides, managed_root};
@@ -34,7 +35,7 @@ pub struct SyncPolicy {
     pub lock: LockStyle,
     pub lock_wait: Duration,
     /// The reason of the action that is being run, with secrets masked.
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     pub rules: Rules,
     /// Which commits change the version in `/hosts`.
     pub bump: Bump,

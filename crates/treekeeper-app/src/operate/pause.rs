@@ -4,7 +4,6 @@ pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
-use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed, utc};
 use treekeeper_sync::operation::Timestamp;
 
@@ -17,10 +16,6 @@ use crate::zk::Session;
 /// Fails if the pause is over and replaces none, if there are too many pauses, and on NoAuth or a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = pause.at;
-    let pause = &Pause {
-        reason: pause.reason.as_deref().map(masked_text),
-        ..pause.clone()
-    };
     // A time in the past may come from a slow clock, so the caller must learn that nothing was paused.
     let past = pause
         .hold

@@ -9,8 +9,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{NAMED_MAX, Revision, counted, listed, phrase, quoted};
+use treekeeper_model::{NAMED_MAX, Reason, Revision, counted, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 
@@ -63,7 +62,7 @@ impl UnresolvedCommitRequest<'_> {
             stage,
             commit: commit_named(facts, self.commit)?,
             by: by.to_owned(),
-            reason: reason.map(masked_text),
+            reason: reason.map(Reason::new),
         })
     }
 }

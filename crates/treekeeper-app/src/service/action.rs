@@ -13,9 +13,9 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions, summary};
 use treekeeper_core::status::next;
-use treekeeper_model::Intent;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_model::{Intent, Reason};
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
 };
@@ -37,6 +37,8 @@ use crate::runtime::Tokio;
 const DAEMON_LOCK_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// How long a daemon's resume waits for git, so that it is answered in time.
 const DAEMON_GIT_MAX: Duration = Duration::from_secs(2);
+/// The maximum size of a cluster version that an operator names: the state and the history copy it.
+const VERSION_BYTES_MAX: usize = 1_000;
 /// Errors that rule out opening a session to write the audit entry.
 const WITHOUT_SESSION: [Code; 5] = [
     Code::UNREACHABLE,
@@ -55,6 +57,13 @@ pub fn check_action(action: &Action) -> Result<(), Problem> {
         Action::Rollback(rollback) if rollback.target.is_empty() => Err(Problem::usage(
             "`target` must be a commit, tag, branch or number of deployments",
         )),
+        Action::Resume(ResumeBody {
+            version: Some(version),
+            ..
+        }) if version.len() > VERSION_BYTES_MAX => Err(Problem::usage(format!(
+            "the version is {} bytes; the limit is {VERSION_BYTES_MAX}",
+            version.len()
+        ))),
         Action::BreakLock(LockBody { node }) => CandidateName::parse(node).map(drop),
         _ => sync_request(Intent::Deploy, None, &action.overrides()).map(drop),
     }
@@ -66,7 +75,7 @@ impl ClusterService {
         ActionRequest {
             action,
             by: self.actor.clone(),
-            reason,
+            reason: reason.as_deref().map(Reason::new),
         }
     }
 
@@ -186,7 +195,7 @@ impl ClusterService {
         let service = self.acting(request, id);
         let session = &run.connection.session().clone();
         let by = &request.by[..];
-        let reason = request.reason.clone();
+        let reason = request.reason.as_deref().map(str::to_owned);
 
         // Only interventions continue after this match.
         let intervention = match &request.action {
@@ -209,7 +218,7 @@ impl ClusterService {
             // grace period to learn the outcome.
             action => {
                 let written = Tokio
-                    .with_cancel_grace(run.cancel, write(action, by, reason, session))
+                    .with_cancel_grace(run.cancel, write(action, by, request.reason.clone(), session))
                     .await?;
                 if action.resumes_syncs()
                     && let Some(memory) = self.memory()
@@ -243,10 +252,7 @@ impl ClusterService {
         .declining_backups(matches!(&request.action, Action::Restore(restore) if restore.no_backup));
         if let Ok(syncer) = &mut service.syncer {
             syncer.actor = request.by.clone();
-            syncer.policy.reason = request
-                .reason
-                .as_deref()
-                .map(treekeeper_model::secrets::masked_text);
+            syncer.policy.reason = request.reason.clone();
             syncer.order = id.map(str::to_owned);
         }
         service

@@ -7,6 +7,7 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::interventions::{self, HostChange};
 use treekeeper_core::report::reply::Reply;
+use treekeeper_model::Reason;
 use treekeeper_model::pauses::Pause;
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
 use treekeeper_sync::operation::Timestamp;
@@ -21,7 +22,7 @@ use crate::zk::Session;
 pub(super) async fn write(
     action: &Action,
     by: &str,
-    reason: Option<String>,
+    reason: Option<Reason>,
     session: &Session,
 ) -> Result<ActionResult, Problem> {
     let of_host = |host, changed, text| {

@@ -12,7 +12,6 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
 use treekeeper_model::fleet_stop::FleetStop;
-use treekeeper_model::secrets::masked_text;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 
@@ -113,7 +112,7 @@ impl FleetAction {
             id: audit::new_id(),
             at: Timestamp::now(),
             by: self.request.by.clone(),
-            reason: self.request.reason.as_deref().map(masked_text),
+            reason: self.request.reason.clone(),
             is_lifted: !is_stop,
             clusters: self.targets.clone(),
             replaced: None,

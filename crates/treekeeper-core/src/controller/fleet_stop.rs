@@ -61,8 +61,9 @@ pub(super) async fn apply<S: Service>(
     };
     let reason = stop
         .reason
-        .clone()
-        .unwrap_or("requested for several clusters at once".to_owned());
+        .as_deref()
+        .unwrap_or("requested for several clusters at once")
+        .to_owned();
     let ending = service
         .acting(&request, None)
         .intervene(connection, Command::Stop { reason: Some(reason) }, cancel)

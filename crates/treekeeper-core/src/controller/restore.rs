@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_model::pauses::{Hold, Pause, RESTORED};
-use treekeeper_model::{ZnodePath, utc};
+use treekeeper_model::{Reason, ZnodePath, utc};
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
 use super::connection::{ClusterClient, Connection};
@@ -32,7 +32,7 @@ pub async fn run<S: Service>(
     let pause = Pause {
         hold: Hold::Heal { path: None, until },
         by: service.rules().actor,
-        reason: Some(format!("{RESTORED}{}", restore.number)),
+        reason: Some(Reason::new(&format!("{RESTORED}{}", restore.number))),
         at,
     };
     let paths: Vec<ZnodePath> = restore.znodes.iter().map(|znode| znode.path.clone()).collect();

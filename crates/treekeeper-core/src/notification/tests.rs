@@ -43,7 +43,7 @@ fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
 /// A cluster that the host `a` has stopped, because `NEW` failed there.
 fn stopped_by_host(hosts: Vec<Host>) -> StatusInputs {
     let stop = StopNote {
-        reason: Some("disk full".to_owned()),
+        reason: Some(treekeeper_model::Reason::new("disk full")),
         by: "a".to_owned(),
         at: now().to_string(),
         replaced: Some(format!("\"{NEW}\"")),

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use serde::Deserialize;
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::{ClusterReading, HostsNode};
+use treekeeper_model::{Reason, Revision};
 
 use super::decide::{ApprovalState, StageEvaluator};
 use super::facts::{Facts, Member};
@@ -35,7 +35,7 @@ pub struct CommitRequest {
     pub commit: Revision,
     pub by: String,
     /// The operator's reason, with secrets masked.
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
 }
 
 /// The change that an action makes to the ledger of each cluster of its stages.

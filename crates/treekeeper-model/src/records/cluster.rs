@@ -47,7 +47,7 @@ pub const STATE_PATH: &str = "/treekeeper/state";
 pub const ROOTS_PATH: &str = "/treekeeper/roots";
 /// The default znode whose `version` is the version that every host should run; see [`HostsPath`].
 pub const HOSTS_PATH: &str = "/hosts";
-/// The maximum size that treekeeper reads of its own and the hosts' znodes, which are written with every step.
+/// The maximum size of the hosts znode apart from its version, because every step of a sync writes that znode.
 pub const OWN_NODE_BYTES_MAX: usize = 64 * 1024;
 /// The version that a cluster has before its first sync.
 pub const INITIAL_VERSION: &str = "initial";
@@ -88,6 +88,11 @@ pub struct HostsNode {
 }
 
 impl HostsNode {
+    /// Returns whether other clients' data exceed the limit. The version, which treekeeper writes, does not count.
+    pub fn is_too_large(&self) -> bool {
+        self.bytes > OWN_NODE_BYTES_MAX && self.data_with_version(Value::Null).len() > OWN_NODE_BYTES_MAX
+    }
+
     /// Parses the znode's data.
     pub fn new(data: &[u8], data_version: DataVersion) -> HostsNode {
         match decode(data) {

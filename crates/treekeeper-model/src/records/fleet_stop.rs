@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{printable, utc};
+use crate::{Reason, printable, utc};
 
 /// How many replaced records are remembered. A cluster that has missed more can cause a needless stop, but lose none.
 const REPLACED_MAX: usize = 32;
@@ -19,7 +19,7 @@ pub struct FleetStop {
     pub id: String,
     pub at: Timestamp,
     pub by: String,
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     pub is_lifted: bool,
     /// The names of the affected clusters, sorted.
     pub clusters: Vec<String>,

@@ -11,6 +11,7 @@ pub mod history;
 pub mod lock_queue;
 pub(super) mod observed;
 pub mod pauses;
+pub(super) mod reason;
 pub mod rewind;
 pub mod safeguards;
 pub mod skipped;

@@ -11,12 +11,17 @@ use serde::{Deserialize, Serialize};
 
 use super::fleet_stop::FleetStop;
 use super::rewind::REWOUND;
-use crate::{Phrase, ZnodePath, phrase, printable};
+use crate::{Phrase, Reason, ZnodePath, phrase, printable};
 
 /// The znode that stores the pauses.
 pub const PAUSES_PATH: &str = "/treekeeper/pauses";
 /// The maximum number of pauses that operators can have set at once.
 pub const PAUSES_MAX: usize = 100;
+/// The maximum size of all paused paths, so that a default server still accepts the record with its stops.
+pub const PATHS_BYTES_MAX: usize = 256 << 10;
+/// The size of a record beyond which only [`BRIEF_REASON_CHARACTERS`] of each reason are kept.
+const LARGE_RECORD_BYTES: usize = 256 << 10;
+const BRIEF_REASON_CHARACTERS: usize = 100;
 
 /// The end of a pause that lasts until an operator resumes, in the year 2200: every release needs a time there.
 pub const UNTIL_RESUMED: Timestamp = Timestamp::constant(7_258_118_400, 0);
@@ -47,7 +52,7 @@ pub struct Pause {
     #[serde(flatten)]
     pub hold: Hold,
     pub by: String,
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     /// When the pause began.
     pub at: Timestamp,
 }
@@ -208,7 +213,7 @@ impl Pause {
 
     /// Describes the author, the start and the reason, as the words after the end; safe to print.
     pub fn origin(&self) -> Phrase {
-        let why = self.reason.as_ref().map(|reason| phrase!(": {}", reason));
+        let why = self.reason.as_deref().map(|reason| phrase!(": {}", reason));
         phrase!("(by {} since {}){}", self.by, self.at, why.unwrap_or_default()).printable()
     }
 }
@@ -222,9 +227,20 @@ impl Pauses {
         self
     }
 
-    /// Returns the data to store.
+    /// Returns the data to store. The reasons are shortened further if the record is large.
     pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it is plain JSON"))
+        let json = |pauses| serde_json::to_vec(pauses).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+        let whole = json(self);
+        if whole.len() <= LARGE_RECORD_BYTES {
+            return whole;
+        }
+
+        let mut brief = self.clone();
+        let of_pauses = brief.pauses.iter_mut().map(|pause| &mut pause.reason);
+        for reason in of_pauses.chain(brief.stops.iter_mut().map(|stop| &mut stop.reason)) {
+            *reason = reason.take().map(|it| it.shortened(BRIEF_REASON_CHARACTERS));
+        }
+        json(&brief)
     }
 
     /// Returns the pauses that have not expired.
@@ -322,6 +338,11 @@ impl Pauses {
         }
     }
 
+    /// Returns the bytes of the paths whose self-healing is paused, or was.
+    pub fn path_bytes(&self) -> usize {
+        self.pauses.iter().map(|it| it.path().as_str().len()).sum()
+    }
+
     /// Returns the number of pauses that operators have set.
     pub fn operator_pause_count(&self) -> usize {
         self.pauses.iter().filter(|it| !it.is_of_a_restore()).count()
@@ -403,7 +424,7 @@ mod tests {
         Pause {
             hold,
             by: "jim".to_owned(),
-            reason: Some("a drill".to_owned()),
+            reason: Some(Reason::new("a drill")),
             at: at(0),
         }
     }
@@ -461,7 +482,7 @@ mod tests {
         };
         let pauses = Pauses::default().with(by("bob", 500), at(100));
         let restore = Pause {
-            reason: Some(format!("{RESTORED}1")),
+            reason: Some(Reason::new(&format!("{RESTORED}1"))),
             at: at(9_000),
             ..by("ada", 9_100)
         };
@@ -501,7 +522,7 @@ mod tests {
         let mut pauses = Pauses::default();
         for number in 0..500 {
             let restore = Pause {
-                reason: Some(format!("{RESTORED}{number}")),
+                reason: Some(Reason::new(&format!("{RESTORED}{number}"))),
                 at: at(number),
                 ..pause(Hold::Sync { until: at(3_600) })
             };
@@ -512,5 +533,25 @@ mod tests {
         assert!((0..500).all(|number| held.iter().any(|held| path(number).is_within(held))));
         assert!(held.len() <= RESTORED_MAX && !held.contains(&ZnodePath::fixed("/app")));
         assert_eq!(pauses.operator_pause_count(), 0);
+    }
+
+    #[test]
+    fn record_with_the_longest_reasons_fits_into_a_request() {
+        let stop = |number: usize| FleetStop {
+            id: number.to_string(),
+            at: Timestamp::UNIX_EPOCH,
+            by: "jim".to_owned(),
+            reason: Some(Reason::new(&"\u{1}".repeat(1_000))),
+            is_lifted: false,
+            clusters: vec![number.to_string()],
+            replaced: None,
+        };
+        let pauses = Pauses {
+            stops: (0..500).map(stop).collect(),
+            ..Pauses::default()
+        };
+        let bytes = pauses.to_bytes();
+        assert!(bytes.len() < 500_000);
+        assert_eq!(serde_json::from_slice::<Pauses>(&bytes).unwrap().stops.len(), 500);
     }
 }

@@ -16,7 +16,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_MAX, Reason, ZnodePath, listed, printable};
 
 use crate::access::Role;
 
@@ -28,9 +28,6 @@ pub use overrides::{AfterInterruption, Declaration, Deployer, Override, Override
 pub use path_text::{PathText, root as managed_root};
 pub use pause_end::PauseEnd;
 pub use step::{Step, StepAction, StepKind, Subject};
-
-/// The maximum number of characters in a reason that the API accepts.
-const REASON_MAX: usize = 1_000;
 
 macro_rules! actions {
     ($(#[doc = $summary:literal] $variant:ident $(($body:ty))? = $name:literal, $role:ident;)*) => {
@@ -130,7 +127,7 @@ pub struct ActionRequest {
     pub action: Action,
     /// The actor, or the name of a token.
     pub by: String,
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
 }
 
 impl ActionKind {
@@ -157,7 +154,7 @@ impl ActionKind {
         let mut schema = self.arguments()(&mut settings.into_generator()).to_value();
         schema["additionalProperties"] = false.into();
         schema["properties"]["reason"] = json!({
-            "description": "The reason, which is recorded in the audit log.", "type": ["string", "null"], "maxLength": REASON_MAX,
+            "description": "The reason, which is recorded in the audit log. A long one is shortened.", "type": ["string", "null"],
         });
         schema
     }
@@ -173,18 +170,12 @@ impl ActionKind {
         }
         let reason = serde_json::from_value(body.remove("reason").unwrap_or_default());
         let reason: Option<String> = reason.map_err(|error| error.to_string())?;
-        if reason
-            .as_ref()
-            .is_some_and(|reason| reason.chars().count() > REASON_MAX)
-        {
-            return Err("the reason is longer than 1,000 characters".to_owned());
-        }
         body.insert("order".to_owned(), self.name().into());
         let action = serde_json::from_value(Value::Object(body)).map_err(|error| error.to_string())?;
         Ok(ActionRequest {
             action,
             by: by.to_owned(),
-            reason,
+            reason: reason.as_deref().map(Reason::new),
         })
     }
 }
@@ -194,7 +185,7 @@ impl ActionRequest {
     pub fn body(&self) -> Value {
         let mut body =
             serde_json::to_value(&self.action).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-        body["reason"] = self.reason.clone().into();
+        body["reason"] = self.reason.as_deref().into();
         let is_default = |value: &Value| value.is_null() || *value == false || *value == json!([]);
         if let Some(fields) = body.as_object_mut() {
             fields.retain(|name, value| name != "order" && !is_default(value));

@@ -5,18 +5,14 @@ use treekeeper_model::cluster::{
     CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{
-    ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
-    utc, write_json,
+    ClusterVersion, DataVersion, Observed, Properties, Reason, Revision, Text, Value, ZnodePath, encode,
+    json_value, utc, write_json,
 };
 
 use super::{Command, Ending, Refusal};
 use crate::gate::{HostConvergence, HostRules};
 use crate::operation::{Failure, Op};
-
-/// The maximum combined length of the reasons of several stops.
-const REASONS_BYTES_MAX: usize = 1_000;
 
 /// The action that follows from a reading.
 pub(super) enum Decision {
@@ -42,10 +38,7 @@ enum Cause {
 /// Decides the effect of a command on the cluster as it was read.
 pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &ClusterReading) -> Decision {
     match command {
-        Command::Stop { reason } => {
-            let reason = reason.as_deref().map(masked_text);
-            stop(cluster, by, at, reason.as_deref(), Cause::Operator)
-        }
+        Command::Stop { reason } => stop(cluster, by, at, reason.as_deref(), Cause::Operator),
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force, at),
         Command::EndPause if is_stopped(cluster) => Decision::End(Ending::Refused(Refusal::NotOnlyPaused)),
         Command::EndPause => resume(cluster, None, false, at),
@@ -156,16 +149,14 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>)
         Some(note) => StopNote {
             reason: match (reason, &note.reason) {
                 // Keep the first reason, above all that of a host that reports its failure.
-                (Some(new), Some(old)) if note.by != by && old.len() + new.len() < REASONS_BYTES_MAX => {
-                    Some(format!("{old}; {by}: {new}"))
-                }
-                (new, old) => new.map(str::to_owned).or(old.clone()),
+                (Some(new), Some(old)) if note.by != by => Some(Reason::new(&format!("{old}; {by}: {new}"))),
+                (new, old) => new.map(Reason::new).or(old.clone()),
             },
             hosts_data_version,
             ..note.clone()
         },
         None => StopNote {
-            reason: reason.map(str::to_owned),
+            reason: reason.map(Reason::new),
             by: by.to_owned(),
             at: utc(at),
             replaced: if is_stopped(cluster) {
@@ -298,7 +289,7 @@ fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>
         state.pause = state.carried.map(|carried| PauseNote {
             by: by.to_owned(),
             at: utc(at),
-            reason: reason.map(masked_text),
+            reason: reason.map(Reason::new),
             chosen: carried.chosen,
         });
     }

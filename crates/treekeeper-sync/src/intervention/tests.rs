@@ -41,7 +41,7 @@ impl Cluster {
         if let Some(state) = &mut self.state {
             state.stop = Some(StopNote {
                 is_failure: false,
-                reason: Some("fire".to_owned()),
+                reason: Some(treekeeper_model::Reason::new("fire")),
                 by: by.to_owned(),
                 at: AT.to_owned(),
                 replaced: Some(replaced.to_owned()),

@@ -203,7 +203,7 @@ impl Daemon {
         let answer = until_interrupted(self.remote.submit(&ActionRequest {
             action,
             by: String::new(),
-            reason,
+            reason: reason.as_deref().map(treekeeper_model::Reason::new),
         }))?;
         match AuditEntry::deserialize(&answer["action"]) {
             Ok(entry) if entry.is_pending() && until == WaitUntil::Finished => block_on(async |cancel| {

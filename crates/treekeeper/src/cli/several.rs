@@ -68,7 +68,7 @@ impl FleetSelectionArgs {
         let request = ActionRequest {
             action,
             by: actor(),
-            reason: options.why.reason.clone(),
+            reason: options.why.reason.as_deref().map(treekeeper_model::Reason::new),
         };
 
         let report = match server.daemon(global)? {

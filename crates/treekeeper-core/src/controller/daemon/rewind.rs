@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
-use treekeeper_model::{NAMED_REVIEW_MAX, listed, printable};
+use treekeeper_model::{NAMED_REVIEW_MAX, Reason, listed, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::exchange::{Client, ReadNode, ZkReply, ZkRequest, update_own};
 use treekeeper_sync::intervention::{Command, Ending};
@@ -142,7 +142,7 @@ impl<P: Process> Daemon<P> {
         let pause = |hold| Pause {
             hold,
             by: self.rules.actor.clone(),
-            reason: Some(reason.clone()),
+            reason: Some(Reason::new(&reason)),
             at: now,
         };
 

@@ -1,6 +1,6 @@
 //! Updates of the pauses, which apply to every daemon of a cluster.
 
-use treekeeper_model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
+use treekeeper_model::pauses::{PATHS_BYTES_MAX, PAUSES_MAX, PAUSES_PATH, Pauses};
 use treekeeper_sync::exchange::{ReadNode, update_own};
 
 use super::records;
@@ -21,6 +21,11 @@ pub async fn update(
         if pauses.operator_pause_count() > PAUSES_MAX.max(kept.operator_pause_count()) {
             return Err(Problem::refused(format!(
                 "the limit of {PAUSES_MAX} pauses has been reached"
+            )));
+        }
+        if pauses.path_bytes() > PATHS_BYTES_MAX.max(kept.path_bytes()) {
+            return Err(Problem::refused(format!(
+                "the paused paths would exceed the limit of {PATHS_BYTES_MAX} bytes"
             )));
         }
         Ok((kept, Some(pauses.to_bytes())))

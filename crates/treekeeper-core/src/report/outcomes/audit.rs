@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{CommandSpan, Phrase, counted, printable, utc};
+use treekeeper_model::{CommandSpan, Phrase, Reason, counted, printable, utc};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
@@ -31,7 +31,7 @@ pub struct AuditEntry {
     pub action: String,
     /// A description of the request, including its overrides.
     pub request: String,
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     pub state: ActionState,
     /// The result, or the reason for the failure, in one sentence.
     pub result: String,
@@ -100,7 +100,7 @@ impl AuditEntry {
             by: cut(by),
             action: action.to_owned(),
             request: stored(request),
-            reason: reason.map(stored),
+            reason: reason.map(Reason::new),
             state: ActionState::Pending,
             result: "queued for the leader".to_owned(),
             finished_at: None,

@@ -3,7 +3,7 @@
 use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, phrase, printable, utc};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Reason, Revision, phrase, printable, utc};
 use treekeeper_sync::access::Role;
 
 use super::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
@@ -280,7 +280,7 @@ impl ClusterStatus {
             reason,
             ..unsigned(label, scope)
         };
-        let written = |reason: &Option<String>| reason.clone().map(Phrase::from);
+        let written = |reason: &Option<Reason>| reason.as_ref().map(|it| Phrase::from(it.to_string()));
 
         Some(match condition {
             Condition::Stopped(_) => match self.shown_stop_note() {

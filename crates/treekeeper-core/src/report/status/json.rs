@@ -409,7 +409,7 @@ impl ClusterStatus {
             stop: cluster.stop_note().map(|note| StopReport {
                 by: note.by.clone(),
                 at: note.at.clone(),
-                reason: note.reason.clone(),
+                reason: note.reason.as_deref().map(str::to_owned),
             }),
             paused: reading.paused,
             pauses: reading.pauses.clone(),

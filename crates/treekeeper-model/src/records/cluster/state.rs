@@ -10,10 +10,10 @@ use sha2::{Digest, Sha256};
 use super::rollback::{ReturnedChanges, UndoneDeployment};
 use super::roots::{self, RootNames, Roots};
 use super::stop::hold_origin;
-use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, STATE_PATH, StopNote};
+use super::{HostsPath, LockStyle, Meaning, ROOTS_PATH, STATE_PATH, StopNote};
 use crate::{
-    ClusterVersion, DataVersion, Observed, Phrase, RecordFault, Revision, SecretPaths, Zxid, hex, json_value,
-    phrase,
+    ClusterVersion, DataVersion, Observed, Phrase, Reason, RecordFault, Revision, SecretPaths, Zxid, hex,
+    json_value, phrase,
 };
 
 /// The only schema of the state node that this release writes and reads.
@@ -74,7 +74,7 @@ pub struct Pin {
     /// When, RFC 3339.
     pub at: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
 }
 
 impl Pin {
@@ -94,7 +94,7 @@ pub struct PauseNote {
     pub by: String,
     /// When, RFC 3339.
     pub at: String,
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     /// The write of the version that was paused. After another such write, the note is that of an earlier pause.
     pub chosen: super::HostsWrite,
 }
@@ -445,17 +445,12 @@ pub enum StateNode {
 
 impl StateReading {
     /// Parses the `data` of a state znode that the transaction `created` created.
+    ///
+    /// No size is refused: every state that a server has accepted from a writer must stay readable.
     pub fn new(data: &[u8], version: DataVersion, created: Zxid) -> StateReading {
         #[derive(Deserialize)]
         struct Schema {
             schema: u32,
-        }
-
-        if data.len() > OWN_NODE_BYTES_MAX {
-            return damaged(format!(
-                "the znode is {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
-                data.len()
-            ));
         }
 
         let other_schema = |schema: u32| {

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
-use crate::{ClusterVersion, Fragment, Phrase, Revision, SpanKind, abridged, phrase};
+use crate::{ClusterVersion, Fragment, Phrase, Reason, Revision, SpanKind, abridged, phrase};
 
 /// The author of the stops and rollbacks that follow a failed deployment.
 pub const HEALTH_CHECK: &str = "the health check";
@@ -17,7 +17,7 @@ const ERROR_CHARACTERS_MAX: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StopNote {
     /// The reason that the operator gave.
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     pub by: String,
     /// When, RFC 3339.
     pub at: String,

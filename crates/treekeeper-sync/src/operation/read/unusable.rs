@@ -26,11 +26,10 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
         return Some(unusable_hosts(cluster, &fault));
     }
 
-    let bytes = cluster.hosts_node.as_ref().map_or(0, |node| node.bytes);
-    if bytes > OWN_NODE_BYTES_MAX {
+    if let Some(node) = cluster.hosts_node.as_ref().filter(|node| node.is_too_large()) {
         let message = format!(
-            "{} is {bytes} bytes; the limit is {OWN_NODE_BYTES_MAX}",
-            cluster.hosts_path
+            "{} is {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
+            cluster.hosts_path, node.bytes
         );
         let failure = Failure::new(message).with_code(Code::HOSTS_TOO_LONG);
         return Some(failure.with_remedy(Fix::ShrinkHostsData));

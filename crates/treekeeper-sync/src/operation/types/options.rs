@@ -10,7 +10,7 @@ use treekeeper_model::cluster::Meaning;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
+use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, Reason, SharedBytes, ZnodePath};
 use treekeeper_sources::layer::{Graft, Rules};
 
 use crate::gate::{Admission, HostRules, Policy};
@@ -25,7 +25,7 @@ pub struct SyncOptions {
     pub policy: Policy,
     pub wanted: CommitChoice,
     /// The operator's reason, with secrets masked, which the pin of a rollback keeps.
-    pub reason: Option<String>,
+    pub reason: Option<Reason>,
     /// Which commits move the version of `/hosts`.
     pub bump: Bump,
     /// Limits the plan to this subtree; such a plan is never applied.

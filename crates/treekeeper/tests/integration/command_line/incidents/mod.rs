@@ -5,6 +5,7 @@ pub(super) mod blame;
 pub(super) mod data;
 pub(super) mod doctor;
 pub(super) mod lock;
+mod long_reasons;
 mod next_steps;
 mod offered;
 mod one_screen;

@@ -1,0 +1,79 @@
+//! The free text that explains an action or a hold. It is always short, so that it cannot make a record too large.
+
+use std::fmt;
+use std::ops::Deref;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::abridged;
+use crate::secrets::masked_text;
+
+/// The maximum number of characters in a reason.
+const CHARACTERS_MAX: usize = 1_000;
+
+/// A reason with its secrets masked. A long one loses its middle, also when it is read from a record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(transparent)]
+#[schemars(inline, description = "")]
+pub struct Reason(String);
+
+impl Reason {
+    /// Returns a person's or a program's text as it may be stored and shown.
+    pub fn new(text: &str) -> Reason {
+        // A secret that is cut might no longer be recognized.
+        Reason(masked_text(text)).shortened(CHARACTERS_MAX)
+    }
+
+    /// Returns the reason with at most this many characters, which must be at least 20.
+    pub(crate) fn shortened(self, characters_max: usize) -> Reason {
+        const GAP: usize = " ... ".len();
+
+        let tail = characters_max / 4;
+        Reason(abridged(&self.0, characters_max - GAP - tail, tail))
+    }
+}
+
+impl<'de> Deserialize<'de> for Reason {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error> {
+        Ok(Reason(String::deserialize(deserializer)?).shortened(CHARACTERS_MAX))
+    }
+}
+
+impl Deref for Reason {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(formatter)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_reason_keeps_its_start_and_its_end() {
+        let longest = "é".repeat(CHARACTERS_MAX);
+        assert_eq!(*Reason::new(&longest), longest);
+
+        let text = format!("start{}end", "é".repeat(100_000));
+        let reason = Reason::new(&text);
+        assert_eq!(reason.chars().count(), CHARACTERS_MAX);
+        assert!(reason.starts_with("start") && reason.ends_with("end"));
+        assert_eq!(Reason::new(&reason), reason);
+        assert_eq!(serde_json::from_value::<Reason>(text.into()).unwrap(), reason);
+    }
+
+    #[test]
+    fn secret_is_masked_although_its_name_is_cut() {
+        let text = format!("{} password={}", "x".repeat(2_000), "Zq8".repeat(100));
+        assert!(!Reason::new(&text).contains("Zq8"));
+    }
+}

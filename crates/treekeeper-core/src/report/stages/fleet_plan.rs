@@ -6,11 +6,8 @@ use treekeeper_model::{Phrase, counted, listed, printable};
 use treekeeper_sync::operation::Failure;
 
 use crate::report::hint::Invocation;
-use crate::report::markdown;
+use crate::report::markdown::{self, COMMENT_BYTES_MAX};
 use crate::report::masked_plan::MaskedPlan;
-
-/// The most bytes of a pull request comment, as for a single plan.
-const COMMENT_BYTES_MAX: usize = 60_000;
 
 /// Bytes that each later group needs for its heading and summary.
 const HEADING_BYTES: usize = 400;
@@ -111,7 +108,8 @@ impl FleetPlan {
             let heading = format!("### {}\n\n", listed(&names, NAMES_MAX));
             let room = COMMENT_BYTES_MAX.saturating_sub(out.len() + heading.len());
             if room < 2 * HEADING_BYTES {
-                return out + &format!("{} omitted.\n", counted(later + 1, "plan"));
+                let omitted = format!("{} omitted.\n", counted(later + 1, "plan"));
+                return markdown::fitted(&out, &omitted);
             }
             out += &heading;
             if group.markdown.len() + (later + 1) * HEADING_BYTES <= room {
@@ -122,7 +120,7 @@ impl FleetPlan {
             }
             out.push('\n');
         }
-        out
+        markdown::fitted(&out, "")
     }
 }
 

@@ -7,8 +7,7 @@ use treekeeper_sync::plan::display::without_middle;
 
 use super::inline::longest_run;
 
-/// The bound of a fence. Code hosts cut or refuse comments at about 65,000 characters: with everything else
-/// at its bounds, a comment has at most 60,000 bytes.
+/// The bound of a fence, which leaves the rest of a comment room for its lists.
 const FENCE_BYTES_MAX: usize = 32_000;
 /// Characters of a line in the fence: an old and a new value that were cut already, and the key before them.
 const LINE_CHARACTERS_MAX: usize = 400;

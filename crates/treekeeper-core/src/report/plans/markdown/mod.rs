@@ -5,8 +5,10 @@
 mod fence;
 mod findings;
 mod inline;
+mod length;
 
 pub(crate) use inline::code;
+pub(crate) use length::{COMMENT_BYTES_MAX, fitted};
 
 use std::collections::BTreeSet;
 
@@ -42,7 +44,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
         Outcome::Planned | Outcome::InSync | Outcome::Applied | Outcome::Refused(_) => {
             return planned(receipt, view, reader);
         }
-        Outcome::Invalid(found) => return invalid(receipt, found) + &footer(receipt, view),
+        Outcome::Invalid(found) => return fitted(&invalid(receipt, found), &footer(receipt, view)),
         Outcome::LockHeld(held) => Failure::new(held.to_string())
             .with_code(LockHeld::CODE)
             .with_remedy(held.remedy()),
@@ -60,7 +62,7 @@ pub fn without_plan(failure: &Failure, reader: &Invocation) -> String {
     if let Some(text) = &sentences(&failure.remedies, Command::Plan) {
         hint(text, reader, &mut out);
     }
-    out
+    fitted(&out, "")
 }
 
 fn invalid(receipt: &Receipt, found: &[Diagnostic]) -> String {
@@ -145,7 +147,7 @@ fn planned(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> Strin
     if has_details(&plan) {
         details(receipt, &plan, view, &mut out);
     }
-    out + &footer(receipt, view)
+    fitted(&out, &footer(receipt, view))
 }
 
 /// Returns the verdict on a plan that nothing blocks.

@@ -5,6 +5,7 @@ mod base;
 mod configsets;
 pub(super) mod formats;
 mod hidden_edits;
+mod long_comments;
 pub(super) mod markdown;
 pub(super) mod saved_plans;
 pub(super) mod server_checks;

@@ -2,7 +2,6 @@
 //! size limit.
 
 use std::fs::File;
-use std::io::{self, Read};
 use std::path::Path;
 
 use treekeeper_core::report;
@@ -15,10 +14,11 @@ use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetad
 use super::syncer::Syncer;
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
+use crate::files::text_file::{clean_text, read_at_most, too_large};
 use crate::problem::Problem;
 
 /// A larger file is not the plan of a tree within the limits.
-const BYTES_MAX: u64 = 1 << 30;
+const BYTES_MAX: usize = 1 << 30;
 
 /// Writes the plan of `receipt`, which `syncer` made, to `file`, replacing it if it exists.
 ///
@@ -66,6 +66,9 @@ pub fn write(
     let mut text = String::new();
     // Writing to a String cannot fail.
     let _ = saved::write(&mut text, plan, &saving);
+    if text.len() > BYTES_MAX {
+        return Err(FileError::writing(file, too_large(BYTES_MAX)).into());
+    }
     replace(file, text.as_bytes()).map_err(|error| {
         Problem::from(FileError::writing(file, error)).with_remedy(FileRemedy::SavePlanElsewhere)
     })
@@ -81,15 +84,8 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
             .with_code(Code::PLAN_FILE)
             .with_remedy(FileRemedy::NamePlan)
     };
-    let mut bytes = Vec::new();
-    let opened = File::open(file).map_err(unreadable)?;
-    let read = opened.take(BYTES_MAX + 1).read_to_end(&mut bytes);
-    if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other(
-            "the file exceeds the size limit for a plan",
-        )));
-    }
-    let text = crate::files::text_file::clean_text(&bytes).map_err(unreadable)?;
+    let bytes = File::open(file).and_then(|opened| read_at_most(opened, BYTES_MAX));
+    let text = bytes.and_then(clean_text).map_err(unreadable)?;
     SavedPlan::read(&text).map_err(|fault| {
         let why = report::remedies::saved_fault(&fault);
         Problem::error(format!("cannot apply {}: {why}", shown(file)))

@@ -15,11 +15,12 @@ use treekeeper_sync::snapshot::Snapshot;
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
+use crate::files::text_file::{read_at_most, too_large};
 use crate::problem::Problem;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
 
 /// A larger file is not the snapshot of a tree within the limits.
-const BYTES_MAX: u64 = 1 << 30;
+const BYTES_MAX: usize = 1 << 30;
 
 /// The maximum number of attempts to read the tree. The read is repeated if a sync wrote during it.
 const READS_MAX: usize = 5;
@@ -111,7 +112,11 @@ fn wanted_roots(cluster: &ClusterReading, besides: &ZnodePath) -> Result<BTreeSe
 /// # Errors
 /// Fails if the directory cannot be written to.
 pub fn write(file: &Path, snapshot: &Snapshot) -> Result<(), Problem> {
-    replace(file, snapshot.to_text().as_bytes()).map_err(|error| {
+    let text = snapshot.to_text();
+    if text.len() > BYTES_MAX {
+        return Err(FileError::writing(file, too_large(BYTES_MAX)).into());
+    }
+    replace(file, text.as_bytes()).map_err(|error| {
         Problem::from(FileError::writing(file, error))
             .with_code(Code::FILE_SYSTEM)
             .with_remedy(FileRemedy::SaveSnapshotElsewhere)
@@ -128,17 +133,12 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
             .with_code(Code::SNAPSHOT_FILE)
             .with_remedy(FileRemedy::TakeSnapshot)
     };
-    let mut bytes = Vec::new();
     let read = if file == Path::new("-") {
-        standard_input.take(BYTES_MAX + 1).read_to_end(&mut bytes)
+        read_at_most(standard_input, BYTES_MAX)
     } else {
-        File::open(file).and_then(|opened| opened.take(BYTES_MAX + 1).read_to_end(&mut bytes))
+        File::open(file).and_then(|opened| read_at_most(opened, BYTES_MAX))
     };
-    if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other(
-            "the file exceeds the size limit for a snapshot",
-        )));
-    }
+    let bytes = read.map_err(unreadable)?;
     let bytes = treekeeper_model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))
 }

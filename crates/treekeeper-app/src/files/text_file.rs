@@ -1,19 +1,65 @@
-//! Reads text files that treekeeper parses, with any byte order mark and line endings.
+//! Reads text files that treekeeper parses, up to a size limit and with any byte order mark and line endings.
 
-use std::io;
+use std::borrow::Cow;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
 use treekeeper_model::text_file::clean;
 
-/// Returns the text of a file without a byte order mark, with LF line endings.
+/// The maximum size of a configuration file, and of the secrets, certificates and templates that it names.
+const SETTINGS_BYTES_MAX: usize = 16 << 20;
+/// The bytes of one read.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// Returns all bytes of an input, which may be endless.
+///
+/// # Errors
+/// Fails if the input cannot be read, or exceeds the limit.
+pub(crate) fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let mut chunk = Vec::new();
+    // `read_to_end` into `bytes` would double its capacity once more at the limit.
+    while input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? > 0 {
+        if bytes.len() + chunk.len() > bytes_max {
+            return Err(too_large(bytes_max));
+        }
+        bytes.try_reserve(chunk.len())?;
+        bytes.append(&mut chunk);
+    }
+    Ok(bytes)
+}
+
+/// Returns the error for a file beyond a size limit.
+pub(crate) fn too_large(bytes_max: usize) -> io::Error {
+    io::Error::other(format!(
+        "the file exceeds the size limit of {} MiB",
+        bytes_max >> 20
+    ))
+}
+
+/// Returns the bytes of a configuration file, or of a file that it names.
+pub(crate) fn read_settings(path: &Path) -> io::Result<Vec<u8>> {
+    read_at_most(File::open(path)?, SETTINGS_BYTES_MAX)
+}
+
+/// Returns the text of such a file without a byte order mark, with LF line endings.
 pub(crate) fn read_clean(path: &Path) -> io::Result<String> {
-    clean_text(&std::fs::read(path)?)
+    clean_text(read_settings(path)?)
 }
 
 /// Returns the text of `bytes` without a byte order mark, with LF line endings.
-pub(crate) fn clean_text(bytes: &[u8]) -> io::Result<String> {
-    String::from_utf8(clean(bytes).into_owned())
-        .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8"))
+pub(crate) fn clean_text(bytes: Vec<u8>) -> io::Result<String> {
+    let cleaned = match clean(&bytes) {
+        Cow::Owned(cleaned) => cleaned,
+        Cow::Borrowed(_) => bytes,
+    };
+    utf8(cleaned)
+}
+
+/// Returns the bytes as text.
+pub(crate) fn utf8(bytes: Vec<u8>) -> io::Result<String> {
+    String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8"))
 }
 
 #[cfg(test)]

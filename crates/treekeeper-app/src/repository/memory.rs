@@ -17,9 +17,6 @@ use treekeeper_sync::gate::SeenGenerations;
 
 use crate::files::private_file::replace;
 
-/// The size limit of the file. A larger file was not written by treekeeper.
-const BYTES_MAX: u64 = 1 << 20;
-
 /// How many records of restores are remembered; a backup is rarely older than that many restores.
 const ANSWERS_MAX: usize = 16;
 
@@ -231,10 +228,6 @@ pub(super) fn copy_records(from: &Path, to: &Path) -> std::io::Result<()> {
 
 /// Returns the entries of a file, by connection string.
 fn read<T: DeserializeOwned>(file: &Path) -> BTreeMap<String, T> {
-    let is_small = fs::metadata(file).is_ok_and(|found| found.len() <= BYTES_MAX);
-    if !is_small {
-        return BTreeMap::new();
-    }
     fs::read(file)
         .ok()
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())

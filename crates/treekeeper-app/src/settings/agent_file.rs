@@ -1,6 +1,5 @@
 //! The settings of a file that an agent renders from the tree.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::{ZnodePath, printable, quoted};
@@ -9,6 +8,7 @@ use treekeeper_sync::convergence::rendering::{Format, Template};
 
 use crate::config::{FileKeys, FormatKey};
 use crate::files::file_error::FileError;
+use crate::files::text_file::{read_settings, utf8};
 use crate::problem::Problem;
 
 /// The settings of one `[[agent.file]]` section.
@@ -107,7 +107,9 @@ impl FileSettings {
 }
 
 fn template(path: &Path) -> Result<Template, Problem> {
-    let text = fs::read_to_string(path).map_err(|error| FileError::reading(path, error))?;
+    let text = read_settings(path)
+        .and_then(utf8)
+        .map_err(|error| FileError::reading(path, error))?;
     let name = path.to_string_lossy();
     Template::parse(&printable(&name), &text)
         .map_err(|unfit| Problem::error(printable(&unfit.to_string())).with_cause(unfit))

@@ -6,6 +6,7 @@ pub(super) mod demo;
 pub(super) mod demo_story;
 pub(super) mod dev_server;
 pub(super) mod documents;
+mod endless_input;
 pub(super) mod escapes;
 pub(super) mod escapes_git;
 pub(super) mod explain;

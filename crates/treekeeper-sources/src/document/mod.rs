@@ -79,13 +79,45 @@ impl Format {
     }
 }
 
+/// Returns the error message for a document with more lines and punctuation marks than the limit.
+///
+/// Nearly every token needs one, and the YAML parser may hold all tokens at once, so they are counted first.
+pub fn too_many_marks(bytes: &[u8], marks_max: u64) -> Option<String> {
+    if bytes.len() as u64 <= marks_max {
+        return None;
+    }
+    let is_mark = |byte: &&u8| {
+        matches!(
+            byte,
+            b'\n'
+                | b'\r'
+                | b','
+                | b':'
+                | b'-'
+                | b'?'
+                | b'['
+                | b']'
+                | b'{'
+                | b'}'
+                | b'&'
+                | b'*'
+                | b'!'
+                | b'"'
+                | b'\''
+        )
+    };
+    let marks = bytes.iter().filter(is_mark).count() as u64;
+    (marks > marks_max)
+        .then(|| format!("the document has {marks} lines and punctuation marks; the limit is {marks_max}"))
+}
+
 impl SyntaxError {
     fn new(at: usize, message: impl Into<String>) -> SyntaxError {
         let message = message.into();
         SyntaxError { at, message }
     }
 
-    /// Returns whether the document exceeds our limits for entities, and so may be well-formed.
+    /// Returns whether the document exceeds our limits for entities or namespaces, and so may be well-formed.
     pub fn is_of_limits(&self) -> bool {
         ["its entities", "the document declares"]
             .iter()

@@ -1,7 +1,7 @@
 //! Checks whether XML is well-formed, and lists its elements. No external entity is ever read.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::{Document, Error, Node, ParsingOptions};
 
@@ -17,6 +17,8 @@ const EXPANDED_BYTES_MAX: usize = 16 << 20;
 const EXPANSION_MAX: usize = 100;
 /// Entities that a document may declare; MathML has about 2,200.
 const ENTITIES_MAX: usize = 5_000;
+/// Different prefixes that a document may declare: the parser copies those in scope for each element that declares one.
+const PREFIXES_MAX: usize = 256;
 /// The element that a fragment is put into, as ClickHouse does for `from_zk`.
 const WRAPPER: &str = "treekeeper-fragment";
 
@@ -37,7 +39,7 @@ pub struct XmlElement {
 ///
 /// External entities count as empty. Only the first `count_max` elements are returned.
 pub fn xml_elements(text: &str, count_max: usize) -> Option<Vec<XmlElement>> {
-    check_entities(text).ok()?;
+    check_entities(text).and_then(|()| check_prefixes(text)).ok()?;
     elements(text, 0, count_max).or_else(|| {
         let wrapped = format!("<{WRAPPER}>{text}</{WRAPPER}>");
         let mut all = elements(&wrapped, WRAPPER.len() + 2, count_max.saturating_add(1))?;
@@ -84,6 +86,7 @@ fn own_text(element: Node<'_, '_>) -> String {
 /// Checks a document with one root element.
 pub(super) fn check(text: &str) -> Result<(), SyntaxError> {
     check_entities(text)?;
+    check_prefixes(text)?;
     let Some((error, at)) = first_error(text) else {
         return Ok(());
     };
@@ -145,6 +148,23 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
             at,
             format!("its entities expand to more than {limits}"),
         ));
+    }
+    Ok(())
+}
+
+/// Refuses a document that declares too many namespace prefixes, before the parser reads them.
+fn check_prefixes(text: &str) -> Result<(), SyntaxError> {
+    const DECLARATION: &str = "xmlns:";
+
+    let mut prefixes = BTreeSet::new();
+    for at in memchr::memmem::find_iter(text.as_bytes(), DECLARATION) {
+        let rest = &text[at + DECLARATION.len()..];
+        prefixes.extend(rest.split(['=', ':']).next().map(str::trim_end));
+        if prefixes.len() > PREFIXES_MAX {
+            let message =
+                format!("the document declares more than the limit of {PREFIXES_MAX} namespace prefixes");
+            return Err(SyntaxError::new(at, message));
+        }
     }
     Ok(())
 }
@@ -269,6 +289,21 @@ mod tests {
             check(&many).unwrap_err().message,
             "the document declares more than 5000 entities"
         );
+    }
+
+    #[test]
+    fn namespace_prefixes_are_limited() {
+        let document = |prefixes: usize| {
+            let declarations = String::from_iter((0..prefixes).map(|it| format!(" xmlns:n{it}='u'")));
+            format!("<a{declarations}>{}</a>", "<b xmlns:n0='v'/>".repeat(1_000))
+        };
+        assert_eq!(check(&document(256)), Ok(()));
+        let refused = check(&document(20_000)).unwrap_err();
+        assert_eq!(
+            refused.message,
+            "the document declares more than the limit of 256 namespace prefixes"
+        );
+        assert!(refused.is_of_limits() && xml_elements(&document(20_000), 10).is_none());
     }
 
     #[test]

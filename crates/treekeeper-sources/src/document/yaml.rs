@@ -7,7 +7,10 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use serde_json::{Number, Value as Json};
 
 use super::graph::{Builder, CollectionKind, Graph, GraphError, Value};
-use super::{BYTE_ORDER_MARK, SyntaxError};
+use super::{BYTE_ORDER_MARK, SyntaxError, too_many_marks};
+
+/// The most lines and punctuation marks in a schema or a checked znode; a default server's znode has fewer bytes.
+const MARKS_MAX: u64 = 1 << 20;
 
 /// A YAML file.
 pub struct Yaml {
@@ -118,6 +121,9 @@ fn help_for(message: &str, text: &str, at: usize) -> Option<&'static str> {
 pub(super) fn checked(text: &str) -> Result<Graph, SyntaxError> {
     let placed =
         |error: GraphError| SyntaxError::new(error.at.start.min(text.trim_end().len()), error.message);
+    if let Some(message) = too_many_marks(text.as_bytes(), MARKS_MAX) {
+        return Err(SyntaxError::new(0, message));
+    }
     let graph = read(text).map_err(placed)?.graph;
     // To YAML, 1 and '1' are different keys.
     let duplicates = graph.nodes.iter().filter_map(|node| {

@@ -159,6 +159,8 @@ codes! {
     CHILD_NAMES_TOO_LONG = "TK0407";
     /// More errors than limits.diagnostics.
     TOO_MANY_ERRORS = "TK0408";
+    /// Files that expand to more than limits.expanded_bytes.
+    TREE_TOO_LARGE = "TK0409";
     /// A property whose name begins with a slash.
     SLASH_IN_PROPERTY = "TK0501";
     /// Arithmetic that was probably meant as text.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::SharedBytes;
 use treekeeper_sources::layer::Rules;
+use treekeeper_sources::treefile::budget::stored_file_bytes;
 use treekeeper_sources::treefile::{FileValues, NotReadable, SourceFile, named_files};
 
 use super::mounts::read_data;
@@ -62,9 +63,22 @@ pub fn with_file_values<'f>(
     found.extend(names.into_iter().zip(data));
     refuse_repeated(&mut found, &named, rules.layer_limits.repeated_file_bytes);
     Ok(Some(Rules {
+        copied_bytes: copied_bytes(&found, &named),
         files: FileValues::Read(found),
         ..rules.clone()
     }))
+}
+
+/// Returns the bytes by which the values exceed the files that they name: each value gets a copy.
+fn copied_bytes(
+    found: &BTreeMap<String, Result<SharedBytes, NotReadable>>,
+    counts: &BTreeMap<String, u64>,
+) -> u64 {
+    let copied = |(name, count): (&String, &u64)| {
+        let file = found.get(name)?.as_ref().ok()?;
+        Some((stored_file_bytes(file) * count).saturating_sub(file.len() as u64))
+    };
+    counts.iter().filter_map(copied).sum()
 }
 
 /// Rejects the files that several values reference if their copies exceed the limit: each value gets a copy.

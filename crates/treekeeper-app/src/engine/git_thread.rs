@@ -10,6 +10,9 @@ use treekeeper_sync::operation::Failure;
 use super::RepositorySource;
 use crate::git::Halt;
 
+/// As large as the stack on which `validate` checks a commit against its schemas.
+const STACK_BYTES: usize = 8 << 20;
+
 /// A task for the thread.
 type GitTask = Box<dyn FnOnce(&mut RepositorySource) + Send>;
 
@@ -46,6 +49,7 @@ impl GitThread {
         let (tasks, waiting) = mpsc::channel::<GitTask>();
         let thread = thread::Builder::new()
             .name("git".to_owned())
+            .stack_size(STACK_BYTES)
             .spawn(move || {
                 for task in waiting {
                     task(&mut source);

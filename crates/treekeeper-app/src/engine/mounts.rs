@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
 use treekeeper_sources::layer::{
-    self, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, MountEntry, MountedFile, Rules, Vault,
+    self, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile, Rules,
+    Vault,
 };
 use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sources::treefile::budget::{Budget, ZNODE_BYTES, path_cost};
 
 use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
 
@@ -39,21 +41,22 @@ pub fn mounted(
     files: &mut dyn FileSource,
     vault: &mut Vault,
 ) -> Result<Result<MountedTree, Vec<Diagnostic>>, GitError> {
-    let ListedMounts { mounts, entries } = match list_mounts(declared, &vault.rules, files)? {
+    let limits = &rules.layer_limits;
+    let budget = &Budget::resumed(limits.expanded_bytes, desired.expanded_bytes);
+    let ListedMounts { mounts, entries } = match list_mounts_within(declared, &vault.rules, files, budget)? {
         Ok(listed) => listed,
         Err(errors) => return Ok(Err(errors)),
     };
 
-    let limits = &rules.layer_limits;
-    let read = read_mounted(&mounts.mounts, entries, rules, files)?;
+    let read = read_mounted(&mounts.mounts, entries, rules, files, budget)?;
     Ok(read.and_then(|files| {
         let sealed = |(mut declared, mut files): (_, Vec<_>)| {
             vault
-                .seal_mount(&mut declared, &mut files, limits)
+                .seal_mount(&mut declared, &mut files, limits, budget)
                 .map(|()| (declared, files))
         };
         let layers: Result<_, _> = mounts.mounts.iter().cloned().zip(files).map(sealed).collect();
-        let (mut desired, warnings) = layer::mount(desired, layers?, limits)?;
+        let (mut desired, warnings) = layer::mount_within(desired, layers?, limits, budget)?;
         desired.directories = Arc::clone(&mounts.directories);
         Ok(MountedTree {
             desired,
@@ -72,6 +75,17 @@ pub fn list_mounts(
     encrypted: &[EncryptedFiles],
     files: &mut dyn FileSource,
 ) -> Result<Result<ListedMounts, Vec<Diagnostic>>, GitError> {
+    let budget = Budget::new(LayerLimits::default().expanded_bytes);
+    list_mounts_within(declared, encrypted, files, &budget)
+}
+
+/// Like [`list_mounts`], with the budget of the commit.
+pub(super) fn list_mounts_within(
+    declared: &[DeclaredMount],
+    encrypted: &[EncryptedFiles],
+    files: &mut dyn FileSource,
+    budget: &Budget,
+) -> Result<Result<ListedMounts, Vec<Diagnostic>>, GitError> {
     // No file is listed if a declaration is itself invalid.
     let refused = layer::refused(declared);
     if !refused.is_empty() {
@@ -81,8 +95,15 @@ pub fn list_mounts(
     let from: Vec<&str> = declared.iter().map(|one| one.mount.from.as_str()).collect();
     let mut entries = files.list(&from)?;
     entries.sort_by(|one, other| one.name.cmp(&other.name));
-    let listing = |from: &&str| Vec::from_iter(entries_below(&entries, from).map(|(_, entry)| entry));
-    let listings: Vec<_> = from.iter().map(listing).collect();
+    let listing = |declaration: &DeclaredMount| {
+        let listed = Vec::from_iter(entries_below(&entries, &declaration.mount.from).map(|(_, entry)| entry));
+        let cost = declaration.entry_cost() * listed.len() as u64;
+        declaration.spend(cost, budget).map(|()| listed)
+    };
+    let listings: Vec<_> = match declared.iter().map(listing).collect() {
+        Ok(listings) => listings,
+        Err(errors) => return Ok(Err(errors)),
+    };
 
     // Git lists nothing below a submodule, which would look like a missing directory.
     let mut errors = Vec::new();
@@ -162,10 +183,12 @@ pub(super) fn read_mounted(
     entries: Vec<Entry>,
     rules: &Rules,
     files: &mut dyn FileSource,
+    budget: &Budget,
 ) -> Result<Result<Vec<Vec<MountedFile>>, Vec<Diagnostic>>, GitError> {
     let mut wrong = Vec::new();
     // The index of each file among the entries, and its path in the mount.
     let mut mounts = Vec::new();
+    let mut is_mounted = vec![false; entries.len()];
     for declaration in declared {
         let (places, listed): (Vec<usize>, Vec<MountEntry<'_>>) =
             entries_below(&entries, &declaration.mount.from).unzip();
@@ -183,7 +206,13 @@ pub(super) fn read_mounted(
                         .into_owned()
                 };
                 let chosen = chosen.into_iter().map(|place| (places[place], name(place)));
-                mounts.push(chosen.collect::<Vec<_>>());
+                let chosen: Vec<_> = chosen.collect();
+                if let Err(errors) =
+                    declaration.spend(cost(declaration, &chosen, &entries, &mut is_mounted), budget)
+                {
+                    return Ok(Err(errors));
+                }
+                mounts.push(chosen);
             }
         }
     }
@@ -213,6 +242,27 @@ pub(super) fn read_mounted(
     };
     let of_mount = |files: Vec<_>| files.into_iter().map(file).collect();
     Ok(Ok(mounts.into_iter().map(of_mount).collect()))
+}
+
+/// Returns the cost of a mount's files beyond their listing: their directories, their parsing, and the paths and bytes
+/// of those that an earlier mount has too. Marks the files in `is_mounted`.
+fn cost(
+    declared: &DeclaredMount,
+    chosen: &[(usize, String)],
+    entries: &[Entry],
+    is_mounted: &mut [bool],
+) -> u64 {
+    let mut cost = 0;
+    let mut previous = "";
+    for (place, path) in chosen {
+        let bytes = entries[*place].bytes.unwrap_or(0);
+        cost += path_cost(previous, path) - ZNODE_BYTES + declared.parsing_cost(bytes);
+        if std::mem::replace(&mut is_mounted[*place], true) {
+            cost += path.len() as u64 + bytes;
+        }
+        previous = path;
+    }
+    cost
 }
 
 /// Returns the contents of a file; empty if the file does not exist.

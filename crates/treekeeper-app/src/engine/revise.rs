@@ -3,6 +3,9 @@
 //!
 //! The result is the tree that `commit_tree` would build, or `None`, after which the caller falls back to
 //! `commit_tree`. No errors are reported here.
+//!
+//! A diff adds the costs of its files to those of the cached commit, and refunds nothing. If that upper bound exceeds
+//! the budget, the commit is read from the start, so the cache never decides whether it fits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
@@ -10,12 +13,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use treekeeper_sources::layer::{
-    Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules, Vault,
+    Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules,
 };
 use treekeeper_sources::treefile::SourceFile;
+use treekeeper_sources::treefile::budget::Budget;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
-use super::mounts::{list_mounts, read_mounted, within};
+use super::mounts::{list_mounts_within, read_mounted, within};
 use super::settings::{RepositorySettings, settings_of};
 use crate::git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 use crate::progress::{Amount, Progress};
@@ -43,18 +47,25 @@ impl CommitReader<'_> {
             .with_configured(self.rules);
 
         let mut vault = self.decrypters.vault(&settings.encrypted);
+        let budget = &Budget::new(self.rules.layer_limits.expanded_bytes);
+        let with_values = self.with_values(&texts, &mut vault).ok()?;
         let mut edits = Edits {
-            files: self.evaluate_each(texts, &mut vault, progress)?,
+            files: evaluate_each(
+                texts,
+                with_values.as_ref().unwrap_or(self.rules),
+                budget,
+                progress,
+            )?,
             ..Edits::default()
         };
         let mut mounts = ExpandedMounts::default();
         if !settings.mounts.is_empty() {
             let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).in_directories();
-            let listed = list_mounts(&settings.mounts, &settings.encrypted, &mut files)
+            let listed = list_mounts_within(&settings.mounts, &settings.encrypted, &mut files, budget)
                 .ok()?
                 .ok()?;
             mounts = listed.mounts;
-            let written = read_mounted(&mounts.mounts, listed.entries, self.rules, &mut files)
+            let written = read_mounted(&mounts.mounts, listed.entries, self.rules, &mut files, budget)
                 .ok()?
                 .ok()?;
             let edit = |written| MountEdit {
@@ -65,7 +76,7 @@ impl CommitReader<'_> {
         }
 
         // The assembly records each file's contribution to the tree, so the next commit can reuse it.
-        let assembly = Assembly::new(&mounts).revised(edits, self.rules, vault)?;
+        let assembly = Assembly::new(&mounts).revised(edits, self.rules, vault, budget)?;
         let listing = Listing::new(listed, &settings.mounts);
         // Add the size of the mounted files and value files.
         let bytes = bytes + self.mirror.take_bytes_below();
@@ -107,8 +118,21 @@ impl CommitReader<'_> {
         let (listing, texts) =
             self.changed_texts(known, &changes, &assembly.with_values(&changed).collect())?;
         let mut vault = self.decrypters.vault(&settings.encrypted);
-        let files = self.evaluate_each(texts, &mut vault, &Progress::default())?;
-        let mounts = self.mount_edits(&known.mounts.mounts, &changes)?;
+        let budget = &Budget::resumed(
+            self.rules.layer_limits.expanded_bytes,
+            known.desired.expanded_bytes,
+        );
+        let with_values = self.with_values(&texts, &mut vault).ok()?;
+        let files = evaluate_each(
+            texts,
+            with_values.as_ref().unwrap_or(self.rules),
+            budget,
+            &Progress::default(),
+        )?;
+        // An unchanged tree file may name the same value files, which makes even their first use here a copy.
+        let value_bytes = self.mirror.take_bytes_below();
+        budget.spend(value_bytes).ok()?;
+        let mounts = self.mount_edits(known, &changes, budget)?;
         let assembly = assembly.revised(
             Edits {
                 changed,
@@ -117,10 +141,14 @@ impl CommitReader<'_> {
             },
             self.rules,
             vault,
+            budget,
         )?;
 
         // The sizes of replaced values and mounted files are not known, so they still count.
-        let bytes = known.bytes - known.listing.bytes() + listing.bytes() + self.mirror.take_bytes_below();
+        let bytes = known.bytes - known.listing.bytes()
+            + listing.bytes()
+            + value_bytes
+            + self.mirror.take_bytes_below();
         if bytes > self.limits.total_bytes_max {
             return None;
         }
@@ -218,9 +246,20 @@ impl CommitReader<'_> {
     /// Returns the changed files of each mount that has any.
     fn mount_edits(
         &mut self,
-        mounts: &[DeclaredMount],
+        known: &CommitTree,
         changes: &[Changed],
+        budget: &Budget,
     ) -> Option<BTreeMap<usize, MountEdit>> {
+        for Changed { entry, .. } in changes.iter().filter(|it| it.how == EntryChange::Added) {
+            let listing = known
+                .settings
+                .mounts
+                .iter()
+                .filter(|it| within(&entry.name, it.mount.from.as_bytes()).is_some());
+            budget.spend(listing.map(DeclaredMount::entry_cost).sum()).ok()?;
+        }
+
+        let mounts = &known.mounts.mounts;
         let mut edits = BTreeMap::<_, MountEdit>::new();
         let mut with_files = BTreeSet::new();
         let mut entries = BTreeMap::new();
@@ -250,7 +289,7 @@ impl CommitReader<'_> {
         self.mirror.add_sizes(&mut entries).ok()?;
         let declared: Vec<DeclaredMount> = with_files.iter().map(|place| mounts[*place].clone()).collect();
         let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits);
-        let written = read_mounted(&declared, entries, self.rules, &mut files)
+        let written = read_mounted(&declared, entries, self.rules, &mut files, budget)
             .ok()?
             .ok()?;
         for (place, written) in with_files.into_iter().zip(written) {
@@ -258,42 +297,43 @@ impl CommitReader<'_> {
         }
         Some(edits)
     }
+}
 
-    /// Evaluates tree files, with the value files that they reference, on all processors.
-    fn evaluate_each(
-        &mut self,
-        texts: Vec<SourceFile>,
-        vault: &mut Vault,
-        progress: &Progress,
-    ) -> Option<Vec<EvaluatedFile>> {
-        let with_values = self.with_values(&texts, vault).ok()?;
-        let rules: &Rules = with_values.as_ref().unwrap_or(self.rules);
+/// Evaluates tree files on all processors; `rules` has the value files that they reference.
+fn evaluate_each(
+    texts: Vec<SourceFile>,
+    rules: &Rules,
+    budget: &Budget,
+    progress: &Progress,
+) -> Option<Vec<EvaluatedFile>> {
+    budget.spend(rules.copied_bytes).ok()?;
 
-        let bytes: usize = texts.iter().map(|text| text.bytes.len()).sum();
-        let processors = thread::available_parallelism().map_or(1, NonZero::get);
-        let threads = processors
-            .min(THREADS_MAX)
-            .min(texts.len())
-            .min(bytes / THREAD_BYTES_MIN);
+    let bytes: usize = texts.iter().map(|text| text.bytes.len()).sum();
+    let processors = thread::available_parallelism().map_or(1, NonZero::get);
+    let threads = processors
+        .min(THREADS_MAX)
+        .min(texts.len())
+        .min(bytes / THREAD_BYTES_MIN);
 
-        // The threads, including this one, take the files from one queue.
-        let waiting = Mutex::new(texts.into_iter());
-        let work = || -> Option<Vec<_>> {
-            let texts = std::iter::from_fn(|| waiting.lock().unwrap_or_else(PoisonError::into_inner).next());
-            let texts = texts.inspect(|text| progress.advance(text.bytes.len()));
-            texts.map(|text| EvaluatedFile::of(&text, rules)).collect()
-        };
-        thread::scope(|scope| {
-            let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
-            let mut all = work()?;
-            for other in others {
-                all.extend(
-                    other
-                        .join()
-                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
-                );
-            }
-            Some(all)
-        })
-    }
+    // The threads, including this one, take the files from one queue.
+    let waiting = Mutex::new(texts.into_iter());
+    let work = || -> Option<Vec<_>> {
+        let texts = std::iter::from_fn(|| waiting.lock().unwrap_or_else(PoisonError::into_inner).next());
+        let texts = texts.inspect(|text| progress.advance(text.bytes.len()));
+        texts
+            .map(|text| EvaluatedFile::of(&text, rules, budget))
+            .collect()
+    };
+    thread::scope(|scope| {
+        let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
+        let mut all = work()?;
+        for other in others {
+            all.extend(
+                other
+                    .join()
+                    .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
+            );
+        }
+        Some(all)
+    })
 }

@@ -4,6 +4,7 @@
 //! known before any file is read. `treekeeper-core` decides which files are needed.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -203,6 +204,7 @@ impl FileSource for DirectoryFiles<'_> {
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
         let mut entries = Vec::new();
         let mut waiting: Vec<PathBuf> = from.iter().map(PathBuf::from).collect();
+        let mut listed = BTreeSet::new();
         while let Some(path) = waiting.pop() {
             let place = self.directory.join(&path);
             let metadata = match fs::symlink_metadata(&place) {
@@ -216,6 +218,10 @@ impl FileSource for DirectoryFiles<'_> {
             let is_inside = path.components().any(|it| matches!(it, Component::Normal(_)));
             // A nested clone is listed as a submodule, as in a commit.
             if kind.is_dir() && !(is_inside && place.join(".git").exists()) {
+                // Many mounts may share a directory.
+                if !listed.insert(path.clone()) {
+                    continue;
+                }
                 for entry in fs::read_dir(&place).map_err(io_error("read", &place))? {
                     let name = entry.map_err(io_error("read", &place))?.file_name();
                     let is_git = path == Path::new(".") && name == ".git";

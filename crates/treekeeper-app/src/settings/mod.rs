@@ -589,6 +589,7 @@ fn tree_limits(keys: &LimitKeys) -> (ParseLimits, LayerLimits) {
         znodes: keys.znodes,
         node_data_bytes: keys.data_bytes_max(),
         child_names_bytes: keys.child_names_bytes,
+        expanded_bytes: keys.expanded_bytes_max(),
         diagnostics: keys.diagnostics,
     };
     let layer = LayerLimits {
@@ -598,6 +599,7 @@ fn tree_limits(keys: &LimitKeys) -> (ParseLimits, LayerLimits) {
         node_data_bytes: keys.data_bytes_max(),
         child_names_bytes: keys.child_names_bytes,
         repeated_file_bytes: keys.repeated_file_bytes,
+        expanded_bytes: keys.expanded_bytes_max(),
     };
     (parse, layer)
 }

@@ -214,6 +214,7 @@ fn limit(label: &str, parsed: &mut ParseLimits, limits: &mut LayerLimits) {
         "znodes" => (parsed.znodes, limits.znodes) = (value, value),
         "node_data_bytes" => (parsed.node_data_bytes, limits.node_data_bytes) = (value, value),
         "child_names_bytes" => (parsed.child_names_bytes, limits.child_names_bytes) = (value, value),
+        "expanded_bytes" => (parsed.expanded_bytes, limits.expanded_bytes) = (value as u64, value as u64),
         "diagnostics" => parsed.diagnostics = value,
         other => panic!("no limit {other}"),
     }

@@ -50,6 +50,8 @@ pub struct DesiredTree {
     pub encrypted: Arc<BTreeMap<ZnodePath, Encrypted>>,
     /// The strictest `on_drift` that a repository file sets, or else the default.
     pub on_drift: crate::OnDrift,
+    /// An upper bound of the part of `limits.expanded_bytes` that the files have spent.
+    pub expanded_bytes: u64,
 }
 
 /// A mount as it is applied: a subtree whose znodes hold the bytes of the repository's files.
@@ -146,6 +148,7 @@ impl DesiredTree {
             allowances: Arc::default(),
             encrypted: Arc::default(),
             on_drift: crate::OnDrift::default(),
+            expanded_bytes: 0,
         }
     }
 

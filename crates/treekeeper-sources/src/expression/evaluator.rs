@@ -8,13 +8,10 @@ use std::collections::HashMap;
 use super::arithmetic;
 use super::compare::{contains, equal, hash_key, order};
 use super::error::{EvalResult, ExpressionError, limit};
-use super::limits::{ELEMENTS_MAX, STEPS_MAX};
+use super::limits::{BYTES_A_STEP, ELEMENTS_MAX, STEPS_MAX};
 use super::parser::{Expr, SyntaxNode};
 use super::sequence;
 use super::value::PyValue;
-
-/// Bytes that count as one step.
-const BYTES_A_STEP: usize = 64;
 
 /// Evaluates the tree of one expression.
 pub struct Evaluator {

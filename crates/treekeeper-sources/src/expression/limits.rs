@@ -15,3 +15,5 @@ pub const ELEMENTS_MAX: usize = 10_000;
 pub const STEPS_MAX: usize = 100_000;
 /// Steps of all expressions of a file, in addition to one for each of its bytes.
 pub const FILE_STEPS_MAX: usize = 2_000_000;
+/// Bytes that count as one step.
+pub const BYTES_A_STEP: usize = 64;

@@ -26,7 +26,7 @@ pub use strings::{expression_end as end, literal_length};
 pub use value::PyValue;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Text, Value, write_json};
+use treekeeper_model::{Text, Value};
 
 /// Returns the value of `expression`.
 ///
@@ -108,20 +108,10 @@ pub fn text(literals: &str) -> Result<Text, ExpressionError> {
     }
 }
 
-/// Appends the result of [`evaluate_property`] as canonical JSON; `key` is not `string_value`.
-///
-/// # Errors
-/// As [`evaluate_property`].
+/// Appends a plain literal as canonical JSON, and returns whether the expression is one.
 #[inline]
-pub(crate) fn write_property(
-    expression: &str,
-    key: &str,
-    steps_left: &mut usize,
-    out: &mut Vec<u8>,
-) -> Result<(), ExpressionError> {
-    match plain::read(expression) {
-        Some(value) => value.write_json(out),
-        None => write_json(&evaluate_property(expression, key, steps_left)?, out),
-    }
-    Ok(())
+pub(crate) fn write_plain(expression: &str, out: &mut Vec<u8>) -> bool {
+    plain::read(expression)
+        .map(|value| value.write_json(out))
+        .is_some()
 }

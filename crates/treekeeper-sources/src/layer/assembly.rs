@@ -23,6 +23,7 @@ use self::merge::Origin;
 use self::walk::{Source, Walk};
 use super::vault::Secrets;
 use super::{ExpandedMounts, Rules, Vault};
+use crate::treefile::budget::Budget;
 use crate::treefile::{self, SourceFile};
 
 /// The desired tree of a valid commit, with the contribution of each source. A clone shares the trees.
@@ -62,11 +63,11 @@ pub struct Edits<'a> {
 
 impl EvaluatedFile {
     /// Evaluates a tree file, with the values in `rules`; `None` if it is invalid.
-    pub fn of(file: &SourceFile, rules: &Rules) -> Option<EvaluatedFile> {
+    pub fn of(file: &SourceFile, rules: &Rules, budget: &Budget) -> Option<EvaluatedFile> {
         let values = treefile::named_files(file).into_iter();
         Some(EvaluatedFile {
             name: file.name.as_str().into(),
-            tree: treefile::encode_file(file, &rules.parse_limits, &rules.files)?,
+            tree: treefile::encode_file(file, &rules.parse_limits, &rules.files, budget)?,
             values: values.map(|it| it.trim_start_matches("./").to_owned()).collect(),
         })
     }
@@ -115,7 +116,13 @@ impl Assembly {
     /// Returns the assembly of another commit with the same settings; `vault` has already replaced the
     /// encrypted values of its files with placeholders. On `None`, the caller must evaluate the commit in
     /// full, which also reports any errors.
-    pub fn revised(&self, mut edits: Edits<'_>, rules: &Rules, mut vault: Vault) -> Option<Assembly> {
+    pub fn revised(
+        &self,
+        mut edits: Edits<'_>,
+        rules: &Rules,
+        mut vault: Vault,
+        budget: &Budget,
+    ) -> Option<Assembly> {
         let mut next = self.clone();
         let limits = &rules.layer_limits;
         next.files
@@ -128,7 +135,7 @@ impl Assembly {
         }
         for group in &mut next.mounts {
             if group.is_edited(&edits.mounts) {
-                Arc::make_mut(group).edit(&mut edits.mounts, &mut vault, limits)?;
+                Arc::make_mut(group).edit(&mut edits.mounts, &mut vault, limits, budget)?;
             }
         }
 
@@ -152,6 +159,7 @@ impl Assembly {
 
         let mut desired = DesiredTree::new(tree, Arc::clone(&tops));
         desired.directories = Arc::clone(&self.desired.directories);
+        desired.expanded_bytes = budget.spent();
         for group in &next.mounts {
             desired.add_mount(group.mounted());
         }

@@ -8,7 +8,9 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, listed, printable};
 
 use super::encrypted_rule::EncryptedFiles;
-use super::{DeclaredMount, LayerLimits, Leaf, leaves};
+use super::leaves::leaves_within;
+use super::{DeclaredMount, LayerLimits, Leaf};
+use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, SourceFile};
 
 /// The znodes that may hold the plaintext of one `[decrypt.NAME]` section.
@@ -83,6 +85,7 @@ impl EncryptedFiles {
         plaintext: &[u8],
         destination: &Destination,
         limits: &LayerLimits,
+        budget: &Budget,
     ) -> Result<Vec<Leaf>, Box<Diagnostic>> {
         let file = &declared.mount.from;
         let at = &declared.mount.at;
@@ -90,7 +93,7 @@ impl EncryptedFiles {
             name: self.plain_name(file).to_owned(),
             bytes: plaintext.to_vec(),
         });
-        let found = leaves(&source, &declared.mount, limits).map_err(|found| {
+        let found = leaves_within(&source, &declared.mount, limits, budget).map_err(|found| {
             let first = found
                 .first()
                 .map(|it| format!(" on line {} [{}]", it.place().0, it.code));

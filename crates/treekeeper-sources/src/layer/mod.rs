@@ -28,6 +28,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 
+use crate::treefile::budget::Budget;
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
@@ -40,7 +41,7 @@ pub use mounts::refusal::inside_submodule;
 pub use mounts::strays::{is_directory_file, is_stray};
 pub use mounts::{
     DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountedFile, expand, export_files, mount,
-    precedence_warnings, refused, select, unmounted_warning,
+    mount_within, precedence_warnings, refused, select, unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 pub use vault::{Decrypt, Vault};
@@ -69,6 +70,16 @@ pub struct LayerLimits {
     /// The bytes of all copies of the files that more than one value names.
     #[default(256 << 20)]
     pub repeated_file_bytes: u64,
+    /// The bytes that all files and mounts expand to: see [`Budget`].
+    #[default(ParseLimits::default().expanded_bytes)]
+    pub expanded_bytes: u64,
+}
+
+impl LayerLimits {
+    /// Returns the maximum size of a `leaves` file, whose parser needs many times as much memory.
+    pub fn leaves_file_bytes(&self) -> u64 {
+        self.expanded_bytes / 16
+    }
 }
 
 /// The settings for turning files into a desired tree.
@@ -84,6 +95,8 @@ pub struct Rules {
     pub layers: Layers,
     /// The files that values of properties name.
     pub files: FileValues,
+    /// The bytes by which the values that name `files` exceed these files.
+    pub copied_bytes: u64,
     /// Names that look secret besides the built-in ones, for diagnostics about the data of znodes.
     pub secret_names: SecretNames,
     /// The ownership rules of the machine configuration, in addition to the repository's own rules.
@@ -107,6 +120,18 @@ impl Rules {
             *limit = BYTES_MAX.max(*limit);
         }
         rules
+    }
+
+    /// Returns the rules for a commit of the cluster's history, which a rollback needs however large it is.
+    pub fn without_budget(mut self) -> Rules {
+        self.parse_limits.expanded_bytes = u64::MAX;
+        self.layer_limits.expanded_bytes = u64::MAX;
+        self
+    }
+
+    /// Returns the budget of a commit before its tree files are evaluated.
+    fn budget(&self) -> Budget {
+        Budget::resumed(self.layer_limits.expanded_bytes, self.copied_bytes)
     }
 }
 
@@ -157,12 +182,13 @@ fn assemble(files: &[Arc<SourceFile>], rules: &Rules) -> Option<Assembly> {
         return None;
     }
 
-    let files = files.iter().map(|file| EvaluatedFile::of(file, rules));
+    let budget = rules.budget();
+    let files = files.iter().map(|file| EvaluatedFile::of(file, rules, &budget));
     let edits = Edits {
         files: files.collect::<Option<_>>()?,
         ..Edits::default()
     };
-    Assembly::new(&ExpandedMounts::default()).revised(edits, rules, Vault::default())
+    Assembly::new(&ExpandedMounts::default()).revised(edits, rules, Vault::default(), &budget)
 }
 
 /// Parses all files and then joins them. This is the reference for `assembly`, and the only path that reports errors.
@@ -172,13 +198,26 @@ fn read_non_incrementally(
 ) -> (Option<DesiredTree>, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let mut trees = Vec::new();
+    let budget = rules.budget();
     for file in files {
-        let (tree, found) = treefile::parse_with(Arc::clone(file), &rules.parse_limits, &rules.files);
+        let (tree, found) =
+            treefile::parse_within(Arc::clone(file), &rules.parse_limits, &rules.files, &budget);
         trees.push(tree);
         diagnostics.extend(found);
+        if budget.is_exceeded() && !diagnostics.is_empty() {
+            return (None, diagnostics);
+        }
     }
+
+    let expanded_bytes = budget.spent();
     match merge_layers(trees, rules) {
-        Ok(desired) => (Some(desired), diagnostics),
+        Ok(desired) => (
+            Some(DesiredTree {
+                expanded_bytes,
+                ..desired
+            }),
+            diagnostics,
+        ),
         Err(more) => (None, joined_diagnostics(diagnostics, more)),
     }
 }

@@ -16,12 +16,15 @@ use treekeeper_model::{
 use super::encrypted_files::Destination;
 use super::encrypted_rule::EncryptedFiles;
 use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
+use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, SourceFile, unresolved_conflict};
 
 /// The prefix of every placeholder.
 const MARKER: &str = "treekeeper-encrypted:";
 /// The maximum number of errors reported for one commit.
 const DIAGNOSTICS_MAX: usize = 100;
+/// The cost of a key of an encrypted file, in addition to that of a plain key.
+const SECRET_BYTES: u64 = 1_000;
 
 /// The decryption programs of a machine.
 pub trait Decrypt {
@@ -139,6 +142,7 @@ impl Vault {
         declared: &mut DeclaredMount,
         files: &mut [MountedFile],
         limits: &LayerLimits,
+        budget: &Budget,
     ) -> Result<(), Vec<Diagnostic>> {
         if self.rules.is_empty() {
             return Ok(());
@@ -167,7 +171,10 @@ impl Vault {
 
             // The keys of a `leaves` file determine its znodes, so it must be decrypted now.
             if declared.mount.layout == Layout::Leaves {
-                declared.decrypted = Some(self.seal_leaves(rule, declared, &files[place].data, limits));
+                declared.decrypted =
+                    Some(self.seal_leaves(rule, declared, &files[place].data, limits, budget));
+                // The error about the plaintext does not say why it failed.
+                declared.spend(0, budget)?;
                 continue;
             }
 
@@ -214,6 +221,7 @@ impl Vault {
         declared: &DeclaredMount,
         data: &[u8],
         limits: &LayerLimits,
+        budget: &Budget,
     ) -> Leaves {
         let file = &declared.mount.from;
         let at = &declared.mount.at;
@@ -227,9 +235,9 @@ impl Vault {
         };
 
         let mut found = Vec::new();
-        match plaintext
-            .map(|(destination, plaintext)| rule.checked_leaves(declared, &plaintext, &destination, limits))
-        {
+        match plaintext.map(|(destination, plaintext)| {
+            rule.checked_leaves(declared, &plaintext, &destination, limits, budget)
+        }) {
             Ok(Ok(leaves)) => found = leaves,
             // The file was decrypted, but its content is invalid or not allowed at these znodes.
             Ok(Err(diagnostic)) => self.wrong.push(*diagnostic),
@@ -245,6 +253,8 @@ impl Vault {
             }
         }
 
+        // A secret takes several times the memory of a plain key. The caller reports an exceeded budget.
+        let _ = budget.spend(SECRET_BYTES * found.len() as u64);
         for leaf in &mut found {
             let secret = Secret {
                 file: file.clone(),

@@ -7,13 +7,19 @@ use std::sync::Arc;
 
 use treekeeper_model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json};
 
+use super::budget::Budget;
 use super::file_values::directory_of;
-use super::sink::{Key, Sink};
+use super::sink::{Expressions, Key, Sink};
 use super::{FileValues, ParseLimits, SourceFile, parser};
 use crate::expression::{self, ExpressionError};
 
 /// Returns a file's definition of each znode; `None` if the file has any error, or returns to a node that it has left.
-pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues) -> Option<Tree<Part>> {
+pub fn encode_file(
+    file: &SourceFile,
+    limits: &ParseLimits,
+    values: &FileValues,
+    budget: &Budget,
+) -> Option<Tree<Part>> {
     // Only the presence of errors matters here, so the parser gets no source text to quote.
     let unreported = Arc::new(SourceFile {
         name: String::new(),
@@ -25,8 +31,7 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
     };
 
     let bytes = text_file::readable(&file.bytes);
-    // This is the evaluation budget that all expressions of the file share.
-    let steps = parser::file_steps(file.bytes.len());
+    let expressions = Expressions::new(file.bytes.len(), budget);
     let encoder = Encoder {
         file: &file.name,
         values,
@@ -39,7 +44,7 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
         is_storable: true,
     };
 
-    let (mut encoder, report) = parser::read(&unreported, &bytes, &limits, steps, encoder);
+    let (mut encoder, report) = parser::read(&unreported, &bytes, &limits, expressions, encoder);
     // Encode the nodes that are still open at the end of the file; node 0 is the root.
     encoder.close_below(0);
     if !report.is_empty() || !encoder.is_storable {
@@ -246,17 +251,16 @@ impl<'a> Sink<'a> for Encoder<'a> {
         &mut self,
         key: Key<'a>,
         expression: &str,
-        steps_left: &mut usize,
+        expressions: &mut Expressions<'_>,
     ) -> Result<Entry, ExpressionError> {
         let start = self.begin(key);
         let is_string_value = key.name == "string_value";
         let value = if expression.starts_with('@') {
             self.values.value(directory_of(self.file), expression, key.name)?
-        } else if is_string_value {
-            expression::evaluate_property(expression, key.name, steps_left)?
-        } else {
-            expression::write_property(expression, key.name, steps_left, &mut self.entries)?;
+        } else if !is_string_value && expression::write_plain(expression, &mut self.entries) {
             return Ok(self.end(start, None));
+        } else {
+            expressions.evaluate(key, expression)?
         };
         write_json(&value, &mut self.entries);
         Ok(self.end(start, is_string_value.then(|| Box::new(value))))

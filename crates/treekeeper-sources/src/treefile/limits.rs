@@ -1,4 +1,4 @@
-//! The size limits of a tree file (docs/reference/configuration.md).
+//! The size limits of a tree file (docs/reference/limits.md).
 //!
 //! Each limit names its configuration key, so that an error can say which key to raise. The limits on evaluating
 //! expressions are fixed and are in `expression`.
@@ -33,6 +33,9 @@ pub struct ParseLimits {
     /// one reply, and more than 1 MiB breaks clients.
     #[default(512 << 10)]
     pub child_names_bytes: usize,
+    /// Bytes that the file expands to, `limits.expanded_bytes`: see [`super::budget`].
+    #[default(256 << 20)]
+    pub expanded_bytes: u64,
     /// Diagnostics of a file, `limits.diagnostics`: the rest is left out, with a note.
     #[default(500)]
     pub diagnostics: usize,

@@ -3,6 +3,7 @@
 //! Parsing never fails: [`parse`] returns a best-effort tree and every diagnostic. This module does not depend on
 //! layers, plans or ZooKeeper.
 
+pub mod budget;
 mod canonical;
 mod closed;
 pub mod diagnostic;
@@ -37,6 +38,7 @@ pub use json::to_json;
 pub(crate) use leftovers::{GitFilterOutput, is_conflict_marker, unresolved_conflict};
 pub use limits::ParseLimits;
 pub use live::{ReservedZnodes, live_to_json};
+pub(crate) use parser::parse_within;
 pub use parser::{parse, parse_with};
 pub use printer::{PrintOptions, print};
 pub use statements::statements;

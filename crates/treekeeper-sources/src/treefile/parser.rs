@@ -9,16 +9,18 @@ mod indents;
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
 use treekeeper_model::text_file::{BYTE_ORDER_MARK, text_start};
 use treekeeper_model::{check_name, json, unprintable};
 
 use self::indents::{Indents, Item, Misplaced};
+use super::budget::{Budget, path_cost};
 use super::file_values::directory_of;
 use super::leftovers::{GitFilterOutput, is_conflict_marker};
 use super::lines::{self, Line};
 use super::report::{self, Report};
 use super::siblings::Siblings;
-use super::sink::{FileNodes, Key, Kind, Sink};
+use super::sink::{Expressions, FileNodes, Key, Kind, Sink};
 use super::statements::{self, Length};
 use super::tree::{is_path, levels};
 use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
@@ -37,18 +39,23 @@ pub fn parse_with(
     limits: &ParseLimits,
     files: &FileValues,
 ) -> (FileTree, Vec<Diagnostic>) {
-    let steps = file_steps(source.bytes.len());
+    parse_within(source, limits, files, &Budget::new(limits.expanded_bytes))
+}
+
+/// Like `parse_with`, for one of several files that share a budget. Parsing ends where the budget does.
+pub(crate) fn parse_within(
+    source: Arc<SourceFile>,
+    limits: &ParseLimits,
+    files: &FileValues,
+    budget: &Budget,
+) -> (FileTree, Vec<Diagnostic>) {
+    let expressions = Expressions::new(source.bytes.len(), budget);
     let source = source.readable();
     let nodes = FileNodes::new(files, directory_of(&source.name));
-    let (FileNodes { nodes, .. }, mut report) = read(&source, &source.bytes, limits, steps, nodes);
+    let (FileNodes { nodes, .. }, mut report) = read(&source, &source.bytes, limits, expressions, nodes);
     stored::check(&nodes, limits, &mut report);
     let diagnostics = report.finish();
     (FileTree { source, nodes }, diagnostics)
-}
-
-/// Returns how many steps the expressions of a file of `bytes` bytes may take.
-pub(super) fn file_steps(bytes: usize) -> usize {
-    expression::limits::FILE_STEPS_MAX.saturating_add(bytes)
 }
 
 /// Parses `bytes` into `sink`; returns the sink and the diagnostics, which refer to `source`.
@@ -56,13 +63,14 @@ pub(super) fn read<'a, S: Sink<'a>>(
     source: &'a Arc<SourceFile>,
     bytes: &'a [u8],
     limits: &'a ParseLimits,
-    steps_left: usize,
+    expressions: Expressions<'a>,
     sink: S,
 ) -> (S, Report<'a>) {
     let mut parser = Parser {
         bytes,
         text: std::str::from_utf8(bytes).ok(),
-        steps_left,
+        expressions,
+        previous: (0, ""),
         limits,
         nodes: 0,
         indents: Indents::new(),
@@ -100,7 +108,9 @@ struct Parser<'a, S> {
     /// `bytes` as text, if all of it is UTF-8.
     text: Option<&'a str>,
     limits: &'a ParseLimits,
-    steps_left: usize,
+    expressions: Expressions<'a>,
+    /// The parent and the name of the last node.
+    previous: (u32, &'a str),
     /// The number of nodes that the sink was given.
     nodes: u32,
     indents: Indents<'a>,
@@ -314,6 +324,13 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             return Flow::Stop;
         }
 
+        let (previous_parent, previous) = std::mem::replace(&mut self.previous, (parent, name));
+        let sibling = if previous_parent == parent { previous } else { "" };
+        if let Err(over) = self.expressions.budget.spend(path_cost(sibling, name)) {
+            self.report.over_budget(span, over);
+            return Flow::Stop;
+        }
+
         let at = content.at as u32;
         // The sink builds the result, and returns false if it wants no more nodes.
         if !self.sink.node(parent, name, at) {
@@ -413,12 +430,18 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
 
     #[inline(always)]
     fn property(&mut self, content: Content<'a>, key: Key<'a>, expression: &'a str) -> Flow {
-        let value = self.sink.evaluate(key, expression, &mut self.steps_left);
+        let value = self.sink.evaluate(key, expression, &mut self.expressions);
         if value.is_err() && content.indent == 0 && is_conflict_marker(content.text) {
             return self.conflict(content);
         }
         let name = if key.kind == Kind::Quoted { "" } else { key.name };
+        let is_last = value
+            .as_ref()
+            .is_err_and(|error| error.code == Code::TREE_TOO_LARGE);
         let value = value.map_err(|error| self.bad_expression(content, name, expression, error));
+        if is_last {
+            return Flow::Stop;
+        }
         let owner = self.owner(content, key);
         match value {
             Ok(value) => {

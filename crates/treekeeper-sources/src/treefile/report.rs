@@ -8,6 +8,7 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::{EncodeError, PathError};
 
+use super::budget::OverBudget;
 use super::leftovers::GitFilterOutput;
 use super::{Diagnostic, Label, ParseLimits, SourceFile};
 
@@ -389,6 +390,10 @@ impl<'a> Report<'a> {
             message,
             "split the tree, or raise `limits.znodes`",
         );
+    }
+
+    pub(super) fn over_budget(&mut self, span: Range<usize>, over: OverBudget) {
+        self.helped(Code::TREE_TOO_LARGE, span, over.to_string(), OverBudget::HELP);
     }
 
     pub(super) fn data_too_long(&mut self, span: Range<usize>, length: usize, limit: usize) {

@@ -4,10 +4,13 @@
 
 use std::cmp::Ordering;
 
+use treekeeper_model::code::Code;
 use treekeeper_model::{Text, Value, json};
 
+use super::budget::{Budget, OverBudget, stored_bytes};
 use super::tree::USUAL_PROPERTIES;
 use super::{FileNode, FileProperty, FileValues};
+use crate::expression::limits::{BYTES_A_STEP, FILE_STEPS_MAX};
 use crate::expression::{self, ExpressionError};
 
 /// How a property is written; a name may occur once in each way.
@@ -134,6 +137,45 @@ impl PartialEq for Key<'_> {
 
 impl Eq for Key<'_> {}
 
+/// The evaluator of one file's expressions, with the work and the memory that they may still take.
+pub(super) struct Expressions<'a> {
+    steps_left: usize,
+    pub(super) budget: &'a Budget,
+}
+
+impl<'a> Expressions<'a> {
+    /// Returns the evaluator for a file of this size.
+    pub(super) fn new(file_bytes: usize, budget: &'a Budget) -> Expressions<'a> {
+        Expressions {
+            steps_left: FILE_STEPS_MAX.saturating_add(file_bytes),
+            budget,
+        }
+    }
+
+    /// Returns the value of a property. The budget pays for all that is computed beyond the written text.
+    pub(super) fn evaluate(&mut self, key: Key<'_>, expression: &str) -> Result<Value, ExpressionError> {
+        let steps_before = self.steps_left;
+        let value = expression::evaluate_property(expression, key.name, &mut self.steps_left);
+        let steps = steps_before - self.steps_left;
+        if steps == 0 {
+            return value;
+        }
+
+        // The steps count a result twice: for its operator, and for the whole expression.
+        let work = steps.saturating_sub(expression.len()) * BYTES_A_STEP / 2;
+        let growth = value
+            .as_ref()
+            .map_or(0, stored_bytes)
+            .saturating_sub(expression.len() as u64);
+        self.budget.spend(growth.max(work as u64)).map_err(|over| {
+            ExpressionError::new(Code::TREE_TOO_LARGE, over.to_string())
+                .with_help(OverBudget::HELP)
+                .at(0..expression.len())
+        })?;
+        value
+    }
+}
+
 /// A receiver of a file's nodes and properties, in the order of the file.
 pub(super) trait Sink<'a> {
     /// The sink's representation of a property's value.
@@ -142,12 +184,12 @@ pub(super) trait Sink<'a> {
     /// Whether the sink detects duplicate names below a node itself, in which case the parser doesn't check.
     const SEES_REPEATS: bool = false;
 
-    /// Evaluates the expression of a property, and takes its steps from `steps_left`.
+    /// Evaluates the expression of a property.
     fn evaluate(
         &mut self,
         key: Key<'a>,
         expression: &str,
-        steps_left: &mut usize,
+        expressions: &mut Expressions<'_>,
     ) -> Result<Self::Value, ExpressionError>;
 
     /// Returns the value of a link's target or a node's type.
@@ -198,12 +240,12 @@ impl<'a> Sink<'a> for FileNodes<'_> {
         &mut self,
         key: Key<'a>,
         expression: &str,
-        steps_left: &mut usize,
+        expressions: &mut Expressions<'_>,
     ) -> Result<Value, ExpressionError> {
         if expression.starts_with('@') {
             self.files.value(self.directory, expression, key.name)
         } else {
-            expression::evaluate_property(expression, key.name, steps_left)
+            expressions.evaluate(key, expression)
         }
     }
 

@@ -141,6 +141,11 @@ pub struct LimitKeys {
     /// git writes, such as a pack.
     #[default(ReadLimits::default().total_bytes_max)]
     pub repository_bytes: u64,
+    /// The maximum size that a commit's expressions, `leaves` keys, YAML aliases and copies of files expand
+    /// to in all, in bytes. Each znode counts as 100 bytes. The default rises with `znodes` and
+    /// `repeated_file_bytes`.
+    #[default(ParseLimits::default().expanded_bytes)]
+    pub expanded_bytes: u64,
     /// The maximum total size of files that are referenced by several `@"file"` values, in bytes. A file
     /// counts once per reference.
     #[default(treekeeper_sources::layer::LayerLimits::default().repeated_file_bytes)]
@@ -197,6 +202,16 @@ pub struct LimitKeys {
 }
 
 impl LimitKeys {
+    /// Returns the budget of a commit's expanded tree.
+    pub fn expanded_bytes_max(&self) -> u64 {
+        let default = ParseLimits::default();
+        if self.expanded_bytes != default.expanded_bytes {
+            return self.expanded_bytes;
+        }
+        let of_znodes = (self.znodes as u64).saturating_mul(default.expanded_bytes / default.znodes as u64);
+        self.expanded_bytes.max(self.repeated_file_bytes).max(of_znodes)
+    }
+
     /// Returns the maximum size of a znode's data.
     pub fn data_bytes_max(&self) -> usize {
         let default = ParseLimits::default().node_data_bytes;

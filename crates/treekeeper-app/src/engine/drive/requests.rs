@@ -182,6 +182,7 @@ impl Shell for Driver<'_> {
             path,
             rules,
             was_deployed,
+            is_in_history,
             prefetch,
         } = request;
         let step = Step::new(format!("reading the tree files of {revision:.12}"))
@@ -199,9 +200,11 @@ impl Shell for Driver<'_> {
             if read.is_ok() || !was_deployed {
                 return Ok(read);
             }
-            driver
-                .evaluate(revision, path, Arc::new(rules.without_write_limits()), prefetch)
-                .await
+            let mut lenient = rules.without_write_limits();
+            if is_in_history {
+                lenient = lenient.without_budget();
+            }
+            driver.evaluate(revision, path, Arc::new(lenient), prefetch).await
         })
     }
 

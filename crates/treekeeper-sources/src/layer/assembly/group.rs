@@ -7,9 +7,10 @@ use treekeeper_model::{
     DesiredNode, DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
 
-use crate::layer::mounts::{DeclaredMount, MountedFile, mount, plan_warnings, strays};
+use crate::layer::mounts::{DeclaredMount, MountedFile, mount_within, plan_warnings, strays};
 use crate::layer::{LayerLimits, Vault};
 use crate::treefile::GitFilterOutput;
+use crate::treefile::budget::Budget;
 
 /// The files of one mount that a commit changes, excluding the files that the mount skips.
 #[derive(Default)]
@@ -86,17 +87,18 @@ impl MountGroup {
         edits: &mut BTreeMap<usize, MountEdit>,
         vault: &mut Vault,
         limits: &LayerLimits,
+        budget: &Budget,
     ) -> Option<()> {
         let layout = self.layers[0].declared.mount.layout;
         for layer in &mut self.layers {
             match (edits.remove(&layer.place), layout) {
                 (None, _) => {}
-                (Some(edit), Layout::Files) => layer.edit(edit, vault, limits)?,
+                (Some(edit), Layout::Files) => layer.edit(edit, vault, limits, budget)?,
                 (Some(edit), Layout::Leaves) => layer.file = Some(edit.written).filter(|it| it.len() == 1)?,
             }
         }
         if layout == Layout::Leaves {
-            return self.read_leaves(vault, limits);
+            return self.read_leaves(vault, limits, budget);
         }
         let warning =
             |layer: &Layer| strays::warnings(&layer.declared, layer.strays.iter().map(String::as_str));
@@ -104,17 +106,17 @@ impl MountGroup {
         Some(())
     }
 
-    fn read_leaves(&mut self, vault: &mut Vault, limits: &LayerLimits) -> Option<()> {
+    fn read_leaves(&mut self, vault: &mut Vault, limits: &LayerLimits, budget: &Budget) -> Option<()> {
         let layers = self
             .layers
             .iter()
             .map(|it| (it.declared.clone(), it.file.clone()));
         let sealed = layers.map(|(mut declared, mut files)| {
-            vault.seal_mount(&mut declared, &mut files, limits).ok()?;
+            vault.seal_mount(&mut declared, &mut files, limits, budget).ok()?;
             Some((declared, files))
         });
         let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
-        let (mut alone, _) = mount(empty, sealed.collect::<Option<_>>()?, limits).ok()?;
+        let (mut alone, _) = mount_within(empty, sealed.collect::<Option<_>>()?, limits, budget).ok()?;
         let Mounted { at, warnings, .. } = alone.mounted.pop()?;
         let mut tree = alone.tree.map(|node| Part::File(node.data));
         for above in std::iter::successors(at.parent(), ZnodePath::parent) {
@@ -127,13 +129,19 @@ impl MountGroup {
 }
 
 impl Layer {
-    fn edit(&mut self, edit: MountEdit, vault: &mut Vault, limits: &LayerLimits) -> Option<()> {
+    fn edit(
+        &mut self,
+        edit: MountEdit,
+        vault: &mut Vault,
+        limits: &LayerLimits,
+        budget: &Budget,
+    ) -> Option<()> {
         for path in &edit.removed {
             self.remove(vault.plain_path(&self.declared, path))?;
         }
         let mut declared = self.declared.clone();
         let mut files = edit.written;
-        vault.seal_mount(&mut declared, &mut files, limits).ok()?;
+        vault.seal_mount(&mut declared, &mut files, limits, budget).ok()?;
         let at = &declared.mount.at;
         let above = at.parent()?;
         let above = above.names().fold(self.tree.root(), |id, name| {

@@ -59,14 +59,15 @@ fn revise(known: &Assembly, old: &[SourceFile], new: &[SourceFile], rules: &Rule
         .iter()
         .filter(|file| !new.contains(file))
         .chain(written.clone());
+    let budget = rules.budget();
     let edits = Edits {
         changed: changed.map(|file| file.name.as_str()).collect(),
         files: written
-            .map(|file| EvaluatedFile::of(file, rules))
+            .map(|file| EvaluatedFile::of(file, rules, &budget))
             .collect::<Option<_>>()?,
         mounts: BTreeMap::new(),
     };
-    known.revised(edits, rules, Vault::default())
+    known.revised(edits, rules, Vault::default(), &budget)
 }
 
 fn meaning(desired: &DesiredTree) -> String {

@@ -9,9 +9,15 @@ use super::{Fault, Reading, nested};
 use crate::document::graph::{Builder, CollectionKind, Value};
 use crate::document::json_error;
 use crate::layer::LayerLimits;
+use crate::treefile::budget::Budget;
 
 /// Returns the one document of a text, or none if it is blank.
-pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Result<Reading, Fault> {
+pub(super) fn read(
+    text: &str,
+    separator: Separator,
+    limits: &LayerLimits,
+    budget: &Budget,
+) -> Result<Reading, Fault> {
     let mut start = text_start(text.as_bytes());
     if !text[start..].trim_ascii().is_empty() {
         serde_json::from_str::<IgnoredAny>(&text[start..]).map_err(|error| fault(text, start, &error))?;
@@ -45,7 +51,7 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
         start = end;
     }
 
-    nested::flattened(&builder.finish(), separator, limits)
+    nested::flattened(&builder.finish(), separator, limits, budget)
 }
 
 /// Returns the fault for an error in the JSON that begins at `start`.

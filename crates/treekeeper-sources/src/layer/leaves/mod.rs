@@ -27,10 +27,17 @@ use treekeeper_model::{Mount, ZnodePath, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
+use crate::document::too_many_marks;
+use crate::treefile::budget::{Budget, OverBudget, path_cost};
 use crate::treefile::{Diagnostic, SourceFile};
 
 /// The maximum number of diagnostics for one file.
 const DIAGNOSTICS_MAX: usize = 100;
+/// The part of `limits.expanded_bytes` that allows a file one more line or punctuation mark.
+const BUDGET_BYTES_A_MARK: u64 = 256;
+/// The next step for a file that is too large to parse.
+pub(super) const SIZE_HELP: &str =
+    "split the file, or raise `limits.expanded_bytes`, which this limit follows";
 
 /// The keys of a file, with its documents merged.
 #[derive(Clone, Debug)]
@@ -66,6 +73,18 @@ impl Leaf {
     }
 }
 
+/// Takes the cost of a leaf's znodes, path and text from the budget.
+fn pay_for(leaf: &Leaf, previous: Option<&Leaf>, budget: &Budget) -> Result<(), Fault> {
+    let znodes = path_cost(previous.map_or("", |it| &it.path), &leaf.path);
+    let cost = znodes + (leaf.path.len() + leaf.text.len()) as u64;
+    budget.spend(cost).map_err(|over| Fault {
+        code: Code::TREE_TOO_LARGE,
+        message: over.to_string(),
+        at: leaf.at.clone(),
+        help: OverBudget::HELP,
+    })
+}
+
 /// The output of the reader of one format.
 #[derive(Default)]
 struct Reading {
@@ -82,13 +101,23 @@ pub fn leaves(
     mount: &Mount,
     limits: &LayerLimits,
 ) -> Result<Leaves, Vec<Diagnostic>> {
+    leaves_within(file, mount, limits, &Budget::new(limits.expanded_bytes))
+}
+
+/// Like [`leaves`], for one of several files that share a budget.
+pub(super) fn leaves_within(
+    file: &Arc<SourceFile>,
+    mount: &Mount,
+    limits: &LayerLimits,
+    budget: &Budget,
+) -> Result<Leaves, Vec<Diagnostic>> {
     let source = file.readable();
     let diagnostics = |faults: Vec<Fault>| {
         let shown = faults.into_iter().take(DIAGNOSTICS_MAX);
         shown.map(|fault| fault.in_file(&source)).collect::<Vec<_>>()
     };
     let Reading { documents, faults } =
-        read(&source, mount, limits).map_err(|fault| diagnostics(vec![fault]))?;
+        read(&source, mount, limits, budget).map_err(|fault| diagnostics(vec![fault]))?;
     let (warnings, errors): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.code.is_warning());
     if !errors.is_empty() {
         return Err(diagnostics(errors));
@@ -125,7 +154,7 @@ pub(super) fn overlaid(
 }
 
 /// Parses a file in the format that its extension names.
-fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Reading, Fault> {
+fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits, budget: &Budget) -> Result<Reading, Fault> {
     // The YAML parser would stop at a NUL byte, and a properties file in UTF-16 would give garbled keys.
     if let Some(at) = memchr::memchr(0, &file.bytes) {
         return Err(Fault {
@@ -133,6 +162,16 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
             message: "the file contains a NUL byte".to_owned(),
             at: at..at + 1,
             help: "save the file as UTF-8 text, or use layout `files` for binary files",
+        });
+    }
+
+    let marks_max = limits.expanded_bytes / BUDGET_BYTES_A_MARK;
+    if let Some(message) = too_many_marks(&file.bytes, marks_max) {
+        return Err(Fault {
+            code: Code::TREE_TOO_LARGE,
+            message,
+            at: 0..0,
+            help: SIZE_HELP,
         });
     }
 
@@ -145,9 +184,9 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
         })
     };
     match file.name.to_ascii_lowercase().rsplit('.').next() {
-        Some("yaml" | "yml") => nested::of_yaml(text()?, mount.separator, limits),
-        Some("json") => json::read(text()?, mount.separator, limits),
-        Some("properties") => properties::read(&file.bytes, mount.separator),
+        Some("yaml" | "yml") => nested::of_yaml(text()?, mount.separator, limits, budget),
+        Some("json") => json::read(text()?, mount.separator, limits, budget),
+        Some("properties") => properties::read(&file.bytes, mount.separator, budget),
         _ => Err(
             Fault::syntax("cannot determine the file's format from its extension", 0..0).with_help(
                 "layout `leaves` reads .yaml, .yml, .json and .properties; use layout `files` \

@@ -5,16 +5,22 @@ use std::ops::Range;
 use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
 
-use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
+use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
 use crate::document::graph::{Graph, Value};
 use crate::document::yaml;
 use crate::layer::LayerLimits;
+use crate::treefile::budget::Budget;
 
 /// Returns the documents of a YAML file.
-pub(super) fn of_yaml(text: &str, separator: Separator, limits: &LayerLimits) -> Result<Reading, Fault> {
+pub(super) fn of_yaml(
+    text: &str,
+    separator: Separator,
+    limits: &LayerLimits,
+    budget: &Budget,
+) -> Result<Reading, Fault> {
     let yaml = yaml::read(text)?;
     match yaml.first_tagged {
-        None => flattened(&yaml.graph, separator, limits),
+        None => flattened(&yaml.graph, separator, limits, budget),
         Some(at) => Err(Fault {
             code: Code::ANCHOR_OR_TAG,
             message: "YAML tags are not supported".to_owned(),
@@ -25,11 +31,17 @@ pub(super) fn of_yaml(text: &str, separator: Separator, limits: &LayerLimits) ->
 }
 
 /// Returns the leaves of each document, and the duplicate keys.
-pub(super) fn flattened(graph: &Graph, separator: Separator, limits: &LayerLimits) -> Result<Reading, Fault> {
+pub(super) fn flattened(
+    graph: &Graph,
+    separator: Separator,
+    limits: &LayerLimits,
+    budget: &Budget,
+) -> Result<Reading, Fault> {
     let flattener = Flattener {
         graph,
         separator,
         limits,
+        budget,
     };
     let duplicate = |key: &usize| {
         let key = &graph.nodes[*key];
@@ -47,6 +59,7 @@ struct Flattener<'a> {
     graph: &'a Graph,
     separator: Separator,
     limits: &'a LayerLimits,
+    budget: &'a Budget,
 }
 
 impl Flattener<'_> {
@@ -144,12 +157,14 @@ impl Flattener<'_> {
                     _ => String::new(),
                 };
                 let at = at.clone();
-                leaves.push(Leaf {
+                let leaf = Leaf {
                     path,
                     text,
                     at,
                     is_empty_map: matches!(node.value, Value::Map(_)),
-                });
+                };
+                pay_for(&leaf, leaves.last(), self.budget)?;
+                leaves.push(leaf);
             }
         }
         Ok(())

@@ -9,9 +9,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::text_file::text_start;
 
 use super::profiles::activation;
-use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
+use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
 use crate::document::latin1;
 use crate::document::properties::{self, BLANKS, Entry};
+use crate::treefile::budget::Budget;
 use crate::treefile::is_conflict_marker;
 
 const BACKSLASH_HELP: &str = "write a backslash as \\\\";
@@ -34,14 +35,14 @@ struct Document<'a> {
 }
 
 /// Returns the documents of a file; dots in keys separate their parts.
-pub(super) fn read(bytes: &[u8], separator: Separator) -> Result<Reading, Fault> {
+pub(super) fn read(bytes: &[u8], separator: Separator, budget: &Budget) -> Result<Reading, Fault> {
     let source = Source::new(bytes);
     let entries = properties::entries(&source.text)
         .map_err(|error| Fault::syntax(error.message, source.line(error.at)).with_help(BACKSLASH_HELP))?;
     source.check_format(&entries)?;
     let mut reading = Reading::default();
     for document in source.documents(&entries) {
-        let leaves = source.leaves(&document, separator, &mut reading.faults);
+        let leaves = source.leaves(&document, separator, budget, &mut reading.faults)?;
         let is_conditional = leaves.iter().any(|it| activation(&it.path, &it.text).is_some());
         let is_inside = |at: &Range<usize>| leaves.iter().any(|leaf| leaf.at.start > at.start);
         if let Some(at) = document.doubtful.filter(|at| is_conditional && is_inside(at)) {
@@ -156,11 +157,19 @@ impl Source<'_> {
     }
 
     /// Returns the leaves of a document; of a repeated key only the last entry counts.
-    fn leaves(&self, document: &Document<'_>, separator: Separator, faults: &mut Vec<Fault>) -> Vec<Leaf> {
+    fn leaves(
+        &self,
+        document: &Document<'_>,
+        separator: Separator,
+        budget: &Budget,
+        faults: &mut Vec<Fault>,
+    ) -> Result<Vec<Leaf>, Fault> {
         let mut entries: Vec<Vec<Leaf>> = Vec::new();
         let mut known: HashMap<&str, usize> = HashMap::new();
         for entry in &document.entries {
-            match self.leaves_of(entry, separator) {
+            let previous = entries.last().and_then(|leaves| leaves.last());
+            match self.leaves_of(entry, separator, previous, budget) {
+                Err(fault) if fault.code == Code::TREE_TOO_LARGE => return Err(fault),
                 Err(fault) => faults.push(fault),
                 Ok(leaves) => {
                     if let Some(earlier) = known.insert(&entry.key, entries.len()) {
@@ -176,11 +185,17 @@ impl Source<'_> {
                 }
             }
         }
-        entries.into_iter().flatten().collect()
+        Ok(entries.into_iter().flatten().collect())
     }
 
     /// Returns the leaves of an entry: one, or the items of `name[]=a,b`.
-    fn leaves_of(&self, entry: &Entry, separator: Separator) -> Result<Vec<Leaf>, Fault> {
+    fn leaves_of(
+        &self,
+        entry: &Entry,
+        separator: Separator,
+        previous: Option<&Leaf>,
+        budget: &Budget,
+    ) -> Result<Vec<Leaf>, Fault> {
         let key = &entry.key;
         let at = self.line(entry.start);
         if key.is_empty() {
@@ -206,11 +221,16 @@ impl Source<'_> {
         };
 
         let Some(list) = key.strip_suffix("[]") else {
-            return Ok(vec![leaf(key, entry.value.clone())]);
+            let only = leaf(key, entry.value.clone());
+            pay_for(&only, previous, budget)?;
+            return Ok(vec![only]);
         };
-        let items = entry.items(&self.text).into_iter().enumerate();
-        Ok(items
-            .map(|(number, item)| leaf(&format!("{list}[{number}]"), item))
-            .collect())
+        let mut leaves = Vec::new();
+        for (number, item) in entry.items(&self.text).into_iter().enumerate() {
+            let item = leaf(&format!("{list}[{number}]"), item);
+            pay_for(&item, leaves.last().or(previous), budget)?;
+            leaves.push(item);
+        }
+        Ok(leaves)
     }
 }

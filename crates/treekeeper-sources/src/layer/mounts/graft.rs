@@ -13,6 +13,7 @@ use super::{DIAGNOSTICS_MAX, DeclaredMount, MountedFile};
 use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
+use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, GitFilterOutput, SourceFile};
 
 /// The maximum number of warnings per mount that plans and syncs print; `validate` prints the others too.
@@ -27,12 +28,24 @@ type Layer = (DeclaredMount, Vec<MountedFile>);
 /// the same znode, merged by file or by key.
 pub fn mount(
     desired: DesiredTree,
+    mounts: Vec<Layer>,
+    limits: &LayerLimits,
+) -> Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>> {
+    let budget = Budget::resumed(limits.expanded_bytes, desired.expanded_bytes);
+    mount_within(desired, mounts, limits, &budget)
+}
+
+/// Like [`mount`], with a budget that has already paid for reading the files.
+pub fn mount_within(
+    desired: DesiredTree,
     mut mounts: Vec<Layer>,
     limits: &LayerLimits,
+    budget: &Budget,
 ) -> Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>> {
     let mut grafter = Grafter {
         desired,
         limits,
+        budget,
         found: Vec::new(),
         has_other_profiles: false,
     };
@@ -46,6 +59,10 @@ pub fn mount(
             Layout::Files => joined_files(layers),
             Layout::Leaves => grafter.joined_leaves(layers),
         };
+        if budget.is_exceeded() && !grafter.found.is_empty() {
+            break;
+        }
+
         // Errors are reported at the last layer's declaration.
         let declared = &layers[layers.len() - 1].0;
         if let Some(top) = grafter.top(declared, &before, &warnings) {
@@ -56,6 +73,7 @@ pub fn mount(
         all_warnings.extend(warnings);
     }
 
+    grafter.desired.expanded_bytes = budget.spent();
     if grafter.found.is_empty() {
         Ok((grafter.desired, all_warnings))
     } else {
@@ -153,6 +171,7 @@ fn overlaid(below: Vec<MountedFile>, above: Vec<MountedFile>) -> Vec<MountedFile
 struct Grafter<'a> {
     desired: DesiredTree,
     limits: &'a LayerLimits,
+    budget: &'a Budget,
     found: Vec<Diagnostic>,
     /// Whether the `leaves` files that were read last have keys for other profiles.
     has_other_profiles: bool,
@@ -219,7 +238,10 @@ impl Grafter<'_> {
                     name: declared.mount.from.clone(),
                     bytes: data.to_vec(),
                 });
-                match leaves::leaves(&file, &declared.mount, self.limits) {
+                let advance = declared.parsing_cost(data.len() as u64);
+                let parse =
+                    |budget: &Budget| leaves::leaves_within(&file, &declared.mount, self.limits, budget);
+                match self.budget.with_advance(advance, parse) {
                     Err(found) => self.found.extend(found),
                     Ok(mut leaves) => {
                         if declared.mount.content_warnings {

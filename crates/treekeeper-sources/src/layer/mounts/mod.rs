@@ -19,18 +19,21 @@ use std::sync::Arc;
 
 pub use directory::{ExpandedMounts, expand};
 pub use export::{ExportedFiles, export_files};
-pub use graft::mount;
 pub(super) use graft::plan_warnings;
+pub use graft::{mount, mount_within};
 pub use precedence::precedence_warnings;
 pub use unmounted::unmounted_warning;
 
 use treekeeper_model::{Layout, Mount, SharedBytes, check_name};
 
 use super::{LayerLimits, Leaves};
+use crate::treefile::budget::{Budget, OverBudget, ZNODE_BYTES};
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// The maximum number of diagnostics for one mount: more than a hundred errors do not help.
 const DIAGNOSTICS_MAX: usize = 100;
+/// The least cost of each byte of a `leaves` file; ordinary keys cost about as much.
+const PARSING_FACTOR: u64 = 6;
 /// Files beside the tree files that treekeeper itself reads: a mount of their directory leaves them out.
 const OWN_FILES: [&str; 3] = [".zk", ".zkx", "treekeeper.toml"];
 
@@ -124,6 +127,32 @@ impl DeclaredMount {
         mount.at == above.at && mount.layout == above.layout && self.beside != other.beside
     }
 
+    /// Takes a cost of the mount from the budget.
+    ///
+    /// # Errors
+    /// Points at the declaration if the cost does not fit.
+    pub fn spend(&self, bytes: u64, budget: &Budget) -> Result<(), Vec<Diagnostic>> {
+        let refusal = |over: OverBudget| vec![over.at(self.label("from", "mounted here"))];
+        budget.spend(bytes).map_err(refusal)
+    }
+
+    /// Returns the cost of listing an entry below `from`, whether or not the mount takes it.
+    pub fn entry_cost(&self) -> u64 {
+        match self.mount.layout {
+            Layout::Files => ZNODE_BYTES,
+            // Each file of a directory becomes a mount of its own.
+            Layout::Leaves => 20 * ZNODE_BYTES,
+        }
+    }
+
+    /// Returns the least cost of parsing a file of this size. It is paid before any file is read.
+    pub fn parsing_cost(&self, bytes: u64) -> u64 {
+        match self.mount.layout {
+            Layout::Files => 0,
+            Layout::Leaves => PARSING_FACTOR * bytes,
+        }
+    }
+
     /// Returns a label at one key of the declaration, or at the whole declaration.
     fn label(&self, key: &str, text: &str) -> Label {
         let end = self.span.end.min(self.source.bytes.len());
@@ -193,7 +222,11 @@ pub fn select(
 ) -> Result<Vec<usize>, Vec<Diagnostic>> {
     // After the expansion, a `leaves` mount reads exactly one file. Paths are relative to `from`, so that file's path is empty.
     if declared.mount.layout == Layout::Leaves {
+        let allowed = limits.leaves_file_bytes();
         return match listed {
+            [entry] if entry.bytes > allowed => {
+                Err(vec![refusal::leaves_too_large(declared, entry.bytes, allowed)])
+            }
             [entry] if entry.path.is_empty() && entry.kind == Kind::File => Ok(vec![0]),
             [entry] if entry.path.is_empty() => Err(vec![refusal::not_a_file(declared, "", entry.kind)]),
             _ => Err(vec![refusal::empty(declared, &[])]),

@@ -269,6 +269,19 @@ pub(super) fn limit(
     diagnostic(code, message, declared.label("from", "mounted here"), help)
 }
 
+/// Refuses a `leaves` file that is too large to parse.
+pub(super) fn leaves_too_large(declared: &DeclaredMount, bytes: u64, allowed: u64) -> Diagnostic {
+    diagnostic(
+        Code::TREE_TOO_LARGE,
+        format!(
+            "{} is {bytes} bytes; the limit for a `leaves` file is {allowed}",
+            declared.mount.from
+        ),
+        declared.label("from", "mounted here"),
+        crate::layer::leaves::SIZE_HELP.to_owned(),
+    )
+}
+
 /// Refuses a configset that lacks the mount's `subdirectory`.
 pub(super) fn outside_subdirectory(declared: &DeclaredMount, file: &str) -> Diagnostic {
     let path = below(&declared.mount.from, file);

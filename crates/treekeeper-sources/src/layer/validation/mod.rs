@@ -6,6 +6,7 @@
 mod content;
 mod dubbo;
 mod finding;
+mod references;
 mod schema;
 mod sources;
 #[cfg(test)]
@@ -34,6 +35,7 @@ use treekeeper_model::{
 
 use self::content::Inspector;
 use crate::document::Format;
+use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of findings for one tree.
@@ -159,10 +161,11 @@ impl Checks {
         let mut checks = Checks::default();
         let mut wrong = Vec::new();
         let mut compiled = BTreeMap::new();
+        let budget = Budget::new(schema::PARSED_BYTES_MAX);
         for rule in rules {
             let validator = rule.schema.as_ref().and_then(|(file, named)| {
                 let compile = || {
-                    let validator = schema::compile(file, named, read, &mut checks.files);
+                    let validator = schema::compile(file, named, read, &mut checks.files, &budget);
                     let (validator, warning) = validator.map_err(|found| wrong.push(*found)).ok()?;
                     checks.warnings.extend(warning);
                     Some(Arc::new(validator))
@@ -170,6 +173,9 @@ impl Checks {
                 compiled.entry(file.clone()).or_insert_with(compile).clone()
             });
             checks.rules.push((rule, validator));
+            if budget.is_exceeded() {
+                break;
+            }
         }
         if wrong.is_empty() { Ok(checks) } else { Err(wrong) }
     }

@@ -7,20 +7,24 @@ use std::error::Error;
 use std::sync::Arc;
 
 use jsonschema::error::ValidationErrorKind;
-use jsonschema::{ReferencingError, Retrieve, Uri, ValidationError, Validator};
+use jsonschema::{ReferencingError, Registry, Retrieve, Uri, ValidationError, Validator};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
 
 use super::finding::{pointer_of, printed};
+use super::references;
 use crate::document::{Document, Format};
+use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// The base URI of the repository root. It has a path, so that a reference can't climb above the root unnoticed.
 const TOP: &str = "commit:///top/";
 /// The maximum number of files in one schema.
 const FILES_MAX: usize = 200;
+/// The maximum size of a commit's parsed schemas; see [`parsed_bytes`].
+pub(super) const PARSED_BYTES_MAX: u64 = 64 << 20;
 
 /// The keywords of all drafts that can make a value fail.
 const ASSERTIONS: &str = "$dynamicRef $recursiveRef $ref additionalItems additionalProperties allOf anyOf \
@@ -49,6 +53,17 @@ struct Part {
 /// The files that were read so far, by address.
 struct Known(BTreeMap<String, Arc<Value>>);
 
+impl Known {
+    fn of(parts: &[Part]) -> Known {
+        Known(
+            parts
+                .iter()
+                .map(|it| (it.address.clone(), Arc::clone(&it.value)))
+                .collect(),
+        )
+    }
+}
+
 impl Retrieve for Known {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
         let value = self.0.get(uri.as_str()).ok_or("the schema file was not read")?;
@@ -62,20 +77,22 @@ pub(super) fn compile(
     named: &Label,
     read: &mut ReadSchema<'_>,
     files: &mut BTreeMap<String, Vec<u8>>,
+    budget: &Budget,
 ) -> Result<(Validator, Option<Diagnostic>), Box<Diagnostic>> {
     let outside = |what: &str, label| wrong(format!("{} is outside the repository", printable(what)), label);
     let path = normal(file).ok_or_else(|| outside(file, named.clone()))?;
     // Each part is one schema file, with a `commit://` URI against which its references are resolved.
-    let mut parts = vec![part(address_of(&path), path, named.clone(), read)?];
+    let mut parts = vec![part(address_of(&path), path, named.clone(), read, budget)?];
 
     // The library fails at the first `$ref` to a file that it lacks: read that file, and compile again.
     while parts.len() <= FILES_MAX {
-        let known = parts.iter().map(|it| (it.address.clone(), Arc::clone(&it.value)));
+        if let Some(limit) = exceeded_limit(&parts) {
+            let message = format!("the schema {} {limit}", printable(&parts[0].path));
+            return Err(too_large(message, named.clone()));
+        }
+
         let options = jsonschema::options().with_base_uri(parts[0].address.clone());
-        let error = match options
-            .with_retriever(Known(known.collect()))
-            .build(&parts[0].value)
-        {
+        let error = match options.with_retriever(Known::of(&parts)).build(&parts[0].value) {
             Ok(validator) => {
                 let warning = accepts_everything(&parts[0].value).then(|| Diagnostic {
                     code: Code::IDLE_RULE,
@@ -104,13 +121,35 @@ pub(super) fn compile(
             .strip_prefix("commit://")
             .map_or(uri.as_str(), |_| "the target of $ref");
         let path = path_of(uri, &parts).ok_or_else(|| outside(shown, label.clone()))?;
-        parts.push(part(uri.clone(), path, label, read)?);
+        parts.push(part(uri.clone(), path, label, read, budget)?);
     }
 
     Err(wrong(
         format!("the schema has more than {FILES_MAX} files"),
         named.clone(),
     ))
+}
+
+/// Returns the limit that the schema's references exceed, once all of its files are read.
+fn exceeded_limit(parts: &[Part]) -> Option<String> {
+    let root = &parts[0];
+    let registry = Registry::new().retriever(Known::of(parts));
+    let registry = registry.add(&root.address, &*root.value).ok()?.prepare().ok()?;
+    references::exceeded_limit(&registry, jsonschema::uri::from_str(&root.address).ok()?)
+}
+
+/// Returns about the memory that a parsed value takes.
+fn parsed_bytes(value: &Value) -> u64 {
+    const VALUE_BYTES: u64 = 100;
+
+    let entry = |(key, item): (&String, &Value)| key.len() as u64 + parsed_bytes(item);
+    VALUE_BYTES
+        + match value {
+            Value::String(text) => text.len() as u64,
+            Value::Array(items) => items.iter().map(parsed_bytes).sum(),
+            Value::Object(entries) => entries.iter().map(entry).sum(),
+            Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        }
 }
 
 fn accepts_everything(schema: &Value) -> bool {
@@ -137,9 +176,10 @@ fn part(
     path: String,
     label: Label,
     read: &mut ReadSchema<'_>,
+    budget: &Budget,
 ) -> Result<Part, Box<Diagnostic>> {
     let subject = format!("the schema {}", printable(&path));
-    let file = read(&path).map_err(|reason| wrong(format!("{subject} {reason}"), label))?;
+    let file = read(&path).map_err(|reason| wrong(format!("{subject} {reason}"), label.clone()))?;
     let document = document(&path, &file.bytes);
     let source = Arc::new(SourceFile {
         name: file.name.clone(),
@@ -149,11 +189,21 @@ fn part(
         let message = printed(format!("{subject} is not {}", document.format), &error.message);
         wrong(message, label_at(&source, error.at..error.at))
     })?;
+
+    let value = values.into_iter().next().unwrap_or_default();
+    if budget
+        .spend(file.bytes.len() as u64 + parsed_bytes(&value))
+        .is_err()
+    {
+        let message =
+            format!("with {subject}, the parsed schemas exceed the limit of {PARSED_BYTES_MAX} bytes");
+        return Err(too_large(message, label));
+    }
     Ok(Part {
         path,
         address,
         source,
-        value: Arc::new(values.into_iter().next().unwrap_or_default()),
+        value: Arc::new(value),
     })
 }
 
@@ -239,6 +289,12 @@ fn label_at(source: &Arc<SourceFile>, span: std::ops::Range<usize>) -> Label {
         span,
         text: String::new(),
     }
+}
+
+fn too_large(message: String, primary: Label) -> Box<Diagnostic> {
+    let mut diagnostic = wrong(message, primary);
+    diagnostic.help = Some("simplify the schema; this limit is fixed".to_owned());
+    diagnostic
 }
 
 fn wrong(message: String, primary: Label) -> Box<Diagnostic> {

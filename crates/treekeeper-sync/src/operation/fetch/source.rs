@@ -63,8 +63,8 @@ impl Versions<'_> {
         if let Some(path) = &path {
             rules.layers = Layers::of_path(path);
         }
-        let was_deployed = revision != self.target.revision
-            || [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone()))
+        let is_in_history = [self.cluster.current(), self.cluster.deployed()]
+            .contains(&Some(revision.clone()))
             || self
                 .options
                 .admission
@@ -72,7 +72,8 @@ impl Versions<'_> {
                 .iter()
                 .any(|entry| entry.commit == revision.as_str());
         FilesRequest {
-            was_deployed,
+            was_deployed: is_in_history || revision != self.target.revision,
+            is_in_history,
             revision,
             path,
             rules: Arc::new(rules),

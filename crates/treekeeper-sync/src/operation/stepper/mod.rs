@@ -170,6 +170,7 @@ impl Shell for MailboxShell {
             path,
             rules,
             was_deployed,
+            is_in_history: _,
             prefetch,
         } = request;
         self.ask(

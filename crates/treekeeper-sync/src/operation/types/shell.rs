@@ -137,6 +137,8 @@ pub struct FilesRequest {
     pub rules: Arc<Rules>,
     /// Whether the commit is or was deployed, so that this machine's write limits do not make it invalid.
     pub was_deployed: bool,
+    /// Whether the cluster records that deployment, so that the size of the tree does not make it invalid either.
+    pub is_in_history: bool,
     /// The znodes that will most likely be read next and may be prefetched; empty if the lock is taken first.
     pub prefetch: Scope,
 }

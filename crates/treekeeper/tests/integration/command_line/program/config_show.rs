@@ -98,6 +98,7 @@ fn config_show_prints_defaults_without_config_files() {
     [limits]
     file_bytes = 268435456                       # default
     repository_bytes = 2147483648                # default
+    expanded_bytes = 268435456                   # default
     repeated_file_bytes = 268435456              # default
     line_bytes = 2097152                         # default
     znodes = 2000000                             # default

@@ -53,6 +53,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK0406  data-too-long            a node's data exceeds limits.node_data_bytes
     TK0407  child-names-too-long     a node's child names exceed limits.child_names_bytes
     TK0408  too-many-errors          the error count exceeds limits.diagnostics
+    TK0409  tree-too-large           the files expand beyond limits.expanded_bytes
     TK0501  slash-in-property        a property name starts with a slash
     TK0502  computed-text            unquoted text is evaluated as arithmetic
     TK0503  dangling-link            a link is dangling or circular

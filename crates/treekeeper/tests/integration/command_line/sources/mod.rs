@@ -3,6 +3,7 @@
 pub(super) mod ahead;
 pub(super) mod bad_files;
 mod branches;
+mod budget;
 mod checkouts;
 pub(super) mod ciphertext;
 mod clone_as_repository;
@@ -16,6 +17,7 @@ pub(super) mod layers;
 pub(super) mod leaves;
 pub(super) mod mounts;
 mod moves;
+mod schema_limits;
 mod services;
 mod solr_layouts;
 mod spring_and_dubbo;

@@ -8,6 +8,7 @@ mod commands;
 mod dependencies;
 mod documented;
 mod layers;
+mod limits;
 mod links;
 mod old_paths;
 mod outside;

@@ -79,6 +79,7 @@ fn invalid_bytes_are_reported_with_their_position() {
 #[test]
 fn limits_are_inclusive() {
     let limits = ParseLimits {
+        expanded_bytes: u64::MAX,
         file_bytes: 60,
         line_bytes: 20,
         depth: 3,

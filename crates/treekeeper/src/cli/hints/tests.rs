@@ -68,12 +68,15 @@ fn filled(command: &str) -> Option<String> {
     if command.starts_with("treekeeper {") || command == "treekeeper help commands" {
         return None;
     }
-    let words = command.split(' ').map(|word| match word.split_once('{') {
-        _ if word == "{scope}" => "",
-        Some(("", _)) => "1",
-        Some((before, _)) => before,
-        None => word,
-    });
+    let words = command
+        .split(' ')
+        .take_while(|word| *word != ">>")
+        .map(|word| match word.split_once('{') {
+            _ if word == "{scope}" => "",
+            Some(("", _)) => "1",
+            Some((before, _)) => before,
+            None => word,
+        });
     Some(Vec::from_iter(words).join(" "))
 }
 

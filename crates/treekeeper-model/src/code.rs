@@ -1,6 +1,6 @@
 //! The stable error codes, such as `TK0104`: each is a constant here and nowhere else.
 //!
-//! `explain` documents the meaning of each code. The program never branches on a code.
+//! `explain` documents the meaning of each code.
 
 use std::fmt;
 
@@ -39,7 +39,29 @@ impl Code {
 
     /// Returns whether the code is only a warning: the tree files are valid.
     pub fn is_warning(self) -> bool {
-        self.0.starts_with(WARNINGS) || self.0.starts_with(MOUNT_WARNINGS)
+        self.0.starts_with(WARNINGS) || self.0.starts_with(MOUNT_WARNINGS) || self.is_misreading()
+    }
+
+    /// Returns whether a finding with this warning's code makes a file wrong, and so blocks the commit that introduces it.
+    pub fn is_misreading(self) -> bool {
+        [
+            Code::COMPUTED_TEXT,
+            Code::CONFLICT_IN_TEXT,
+            Code::GROUPED_NUMBER,
+            Code::UNRESOLVED_ESCAPE,
+            Code::UNPARSABLE,
+            Code::CIPHERTEXT,
+            Code::CONFLICT_IN_DATA,
+            Code::UNSUPPORTED_WILDCARD,
+            Code::SLASH_IN_KEY,
+            Code::DEFAULT_PROFILE,
+        ]
+        .contains(&self)
+    }
+
+    /// Returns whether such a file is wrong by itself, and not through the way in which it is mounted.
+    pub fn is_fault_of_file(self) -> bool {
+        [Code::CONFLICT_IN_DATA, Code::UNLOADABLE].contains(&self)
     }
 
     /// Returns the code with this text, if there is one.
@@ -171,6 +193,10 @@ codes! {
     CONFLICT_IN_TEXT = "TK0504";
     /// A property whose name has quotes around it, which are a part of the name.
     QUOTES_IN_NAME = "TK0505";
+    /// A number that its commas split into a list.
+    GROUPED_NUMBER = "TK0506";
+    /// An escape of JSON that stays in a string.
+    UNRESOLVED_ESCAPE = "TK0507";
     /// A znode without a rule that is not in the format that its name promises.
     UNPARSABLE = "TK0580";
     /// A validation rule that checks nothing.
@@ -263,6 +289,8 @@ codes! {
     PAUSED = "TK1036";
     /// ZooKeeper holds an older state than this machine has seen.
     RESTORED = "TK1037";
+    /// The commit introduces a finding that makes a file wrong.
+    MISREAD = "TK1038";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.
@@ -396,6 +424,10 @@ DUBBO_RULE = "TK1364";
     MISLEADING_NAME = "TK1365";
     /// A tree file makes a recursive mount skip a subdirectory.
     SKIPPED_DIRECTORY = "TK1366";
+    /// A slash in a properties key becomes a level.
+    SLASH_IN_KEY = "TK1367";
+    /// `profiles = []` selects other documents than Spring does without an active profile.
+    DEFAULT_PROFILE = "TK1369";
     /// A document that names a profile, in a mount without `profiles`.
     NO_PROFILES = "TK1370";
     /// YAML aliases that expand to too much, or without end.

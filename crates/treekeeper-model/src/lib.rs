@@ -18,6 +18,7 @@ pub use commit::allowance::{AllowKind, Allowance, Allowed};
 pub use commit::desired::{
     DesiredNode, DesiredTree, MountWarnings, Mounted, MountedDirectory, Part, RootScope, SkippedFile,
 };
+pub use commit::file_finding::{Affected, FileFinding, Fingerprint};
 pub use commit::tree_digest::TreeDigest;
 pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::Intent;

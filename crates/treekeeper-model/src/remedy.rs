@@ -64,6 +64,8 @@ pub enum LiftBlocker {
     NoFiles(Option<String>),
     /// A link or a submodule in place of a directory with mounted files.
     LinkedDirectory,
+    /// A file that would be misread.
+    Misread,
     /// A configset that Solr cannot load.
     Unloadable,
     /// One layer's file that is skipped now.

@@ -164,7 +164,11 @@ impl TreeFiles {
         diagnostics.splice(0..0, found);
         mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
         let mounted = mounts.len();
-        warnings.extend(self.files.iter().flat_map(treefile::warnings));
+        warnings.extend(
+            self.files
+                .iter()
+                .flat_map(|file| treefile::warnings(file, &rules.secret_names)),
+        );
         let mut expanded = ExpandedMounts::default();
         let desired = match desired {
             Some(desired) => match self.mount(desired, &mounts, rules, vault)? {

@@ -95,6 +95,14 @@ impl Shell for Offline<'_> {
         )
     }
 
+    fn first_parent(&mut self, commit: Revision) -> Pending<'_, Option<Revision>> {
+        answer(self.git().and_then(|git| git.first_parent(&commit)))
+    }
+
+    fn edited_files(&mut self, old: Revision, new: Revision) -> Pending<'_, Option<Vec<String>>> {
+        answer(self.git().and_then(|git| git.edited_files(&old, &new)))
+    }
+
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation> {
         self.rules = Arc::clone(&request.rules);
         let rules = if request.was_deployed {

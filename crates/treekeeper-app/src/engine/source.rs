@@ -377,6 +377,27 @@ impl RepositorySource {
         commits.map_err(failure)
     }
 
+    /// Returns the first parent of a fetched commit, if it has one.
+    ///
+    /// # Errors
+    /// Fails if git does.
+    pub fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, Failure> {
+        self.mirror_with(commit)?.first_parent(commit).map_err(failure)
+    }
+
+    /// Returns the files that differ between two commits, below the directory of the tree files; `None` if git cannot
+    /// compare them.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be opened.
+    pub fn edited_files(&mut self, old: &Revision, new: &Revision) -> Result<Option<Vec<String>>, Failure> {
+        let mirror = self.mirror_with(new)?;
+        let changes = mirror
+            .changes(old, new)
+            .map(|changes| mirror.in_directory(&changes));
+        Ok(changes.map(|changes| changes.iter().map(|it| it.entry.text().to_owned()).collect()))
+    }
+
     /// Returns the desired tree at `revision` with the names of its files, or the errors in the files.
     ///
     /// # Errors

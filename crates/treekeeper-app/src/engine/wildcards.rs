@@ -9,7 +9,6 @@ use treekeeper_sources::treefile::{Diagnostic, Label, SourceFile};
 
 /// The keys whose values are lists of globs.
 const KEYS: [&str; 6] = ["create_only", "exclude", "files", "ignore", "paths", "protect"];
-const WARNINGS_MAX: usize = 20;
 
 /// Returns the warnings about the text of a valid repository file.
 pub(super) fn warnings(file: &Arc<SourceFile>, text: &str) -> Vec<Diagnostic> {
@@ -26,7 +25,7 @@ pub(super) fn warnings(file: &Arc<SourceFile>, text: &str) -> Vec<Diagnostic> {
         };
         wildcard_warning(glob.get_ref(), label)
     };
-    globs.into_iter().filter_map(warning).take(WARNINGS_MAX).collect()
+    globs.into_iter().filter_map(warning).collect()
 }
 
 fn collect(table: &DeTable<'_>, globs: &mut Vec<Spanned<String>>) {

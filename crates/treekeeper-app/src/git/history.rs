@@ -99,6 +99,23 @@ impl Mirror {
             .collect())
     }
 
+    /// Returns the first parent of a commit; `None` for a root commit, or at the edge of a shallow clone.
+    ///
+    /// # Errors
+    /// A git that can't be run, a damaged mirror.
+    pub fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, GitError> {
+        let arguments = [
+            "rev-list",
+            "--first-parent",
+            "--skip=1",
+            "--max-count=1",
+            commit.as_str(),
+            "--",
+        ];
+        let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
+        Ok(Revision::parse(String::from_utf8_lossy(&output).trim_end()))
+    }
+
     /// Returns up to `count` commits that `newer` has and `older` lacks, each before its parents.
     ///
     /// # Errors

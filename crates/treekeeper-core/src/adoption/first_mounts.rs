@@ -23,7 +23,7 @@ pub fn first_mounts(files: &[String]) -> Option<String> {
         .iter()
         .filter(|file| SPRING_FILES.contains(&split(file).1) && !is_built_in(file));
     if let Some(file) = spring_files.min_by_key(|file| file.matches('/').count()) {
-        let profiles = "profiles = []  # the active Spring profiles\n";
+        let profiles = "profiles = [\"default\"]  # the active Spring profiles\n";
         let directory = split(file).0;
         // Spring reads no JSON, so such files are other data.
         let beside = files.iter().filter(|file| split(file).0 == directory);

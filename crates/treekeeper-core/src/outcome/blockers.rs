@@ -115,6 +115,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherBranch { .. }
         | Blocker::ConfigsetInUse(_)
         | Blocker::BreaksIndex(_)
+        | Blocker::Misread(_)
         | Blocker::Unloadable(_)
         | Blocker::TooLargeForSolr(_)
         | Blocker::OtherCluster(_)

@@ -156,7 +156,11 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
         Err(more) => found = joined_diagnostics(found, more),
         // The other examples have links to what isn't shown.
         Ok(desired) if entry.code.is_warning() => {
-            found.extend(sources.iter().flat_map(warnings));
+            found.extend(
+                sources
+                    .iter()
+                    .flat_map(|it| warnings(it, SecretNames::built_in())),
+            );
             found.extend(dangling_links(&sources, &desired, &Rules::default()));
             let checks = Checks::compile(rules, &mut |_| Err(String::new())).unwrap();
             let files = Sources {
@@ -274,6 +278,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Protected { .. } => "protected",
         Blocker::NoFiles { .. } => "no-files",
         Blocker::SkippedFile { .. } | Blocker::LinkedDirectory { .. } => "skipped-file",
+        Blocker::Misread(_) => "misread",
         Blocker::Unloadable(_) => "unloadable",
         Blocker::OtherBranch { .. } => "other-branch",
         Blocker::ConfigsetInUse(_) => "configset-in-use",

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::acl_rules::AclRule;
 use super::allowance::Allowance;
-use crate::{Encrypted, Ownership, SharedBytes, Tree, ZnodePath};
+use crate::{Encrypted, FileFinding, Ownership, SharedBytes, Tree, ZnodePath};
 
 /// The deletions that a sync may make in a managed root, depending on the kind of file that defines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -52,6 +52,8 @@ pub struct DesiredTree {
     pub on_drift: crate::OnDrift,
     /// An upper bound of the part of `limits.expanded_bytes` that the files have spent.
     pub expanded_bytes: u64,
+    /// The misread values of the tree files, by the names of the files.
+    pub misreadings: Arc<[FileFinding]>,
 }
 
 /// A mount as it is applied: a subtree whose znodes hold the bytes of the repository's files.
@@ -60,7 +62,7 @@ pub struct Mounted {
     pub at: ZnodePath,
     /// Whether znodes below it that no file defines are deleted.
     pub trims: bool,
-    /// Whether ciphertext and conflict markers in the subtree cause a warning.
+    /// Whether ciphertext, conflict markers and unparsable files in the subtree are findings.
     pub has_content_warnings: bool,
     pub warnings: MountWarnings,
 }
@@ -74,6 +76,8 @@ pub struct MountWarnings {
     pub strays: Vec<String>,
     /// About the keys of a `leaves` file; for a plan that changes the subtree.
     pub keys: Vec<String>,
+    /// All findings that make a `leaves` file wrong.
+    pub misreadings: Arc<[FileFinding]>,
     /// Whether a `leaves` file has keys for other profiles, which would explain an empty subtree.
     pub has_other_profiles: bool,
 }
@@ -149,6 +153,7 @@ impl DesiredTree {
             encrypted: Arc::default(),
             on_drift: crate::OnDrift::default(),
             expanded_bytes: 0,
+            misreadings: Arc::default(),
         }
     }
 

@@ -3,4 +3,5 @@
 pub mod acl_rules;
 pub(super) mod allowance;
 pub(super) mod desired;
+pub(super) mod file_finding;
 pub(super) mod tree_digest;

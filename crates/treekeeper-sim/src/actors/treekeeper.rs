@@ -204,6 +204,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::Protected { .. }
             | Blocker::ConfigsetInUse(_)
             | Blocker::BreaksIndex(_)
+            | Blocker::Misread(_)
             | Blocker::Unloadable(_)
             | Blocker::TooLargeForSolr(_)
             | Blocker::OtherCluster(_)

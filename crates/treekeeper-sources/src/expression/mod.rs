@@ -12,6 +12,7 @@ mod format;
 mod lexer;
 pub mod limits;
 mod lookalikes;
+mod misread;
 mod parser;
 mod plain;
 mod sequence;
@@ -22,6 +23,7 @@ mod value;
 
 pub use error::ExpressionError;
 pub use lookalikes::accidental_arithmetic;
+pub use misread::{may_be_misread, misread_parts};
 pub use strings::{expression_end as end, literal_length};
 pub use value::PyValue;
 

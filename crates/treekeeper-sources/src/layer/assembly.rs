@@ -16,7 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use self::group::MountEdit;
-use treekeeper_model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
+use treekeeper_model::{
+    DesiredNode, DesiredTree, FileFinding, Part, RootScope, SharedBytes, Tree, ZnodePath,
+};
 
 use self::group::MountGroup;
 use self::merge::Origin;
@@ -48,6 +50,7 @@ pub struct EvaluatedFile {
     tree: Tree<Part>,
     /// The files that its values name.
     values: Vec<String>,
+    misreadings: Vec<FileFinding>,
 }
 
 /// The changes in a commit.
@@ -68,6 +71,7 @@ impl EvaluatedFile {
         Some(EvaluatedFile {
             name: file.name.as_str().into(),
             tree: treefile::encode_file(file, &rules.parse_limits, &rules.files, budget)?,
+            misreadings: treefile::misreadings(file, &rules.parse_limits, &rules.secret_names),
             values: values.map(|it| it.trim_start_matches("./").to_owned()).collect(),
         })
     }
@@ -160,6 +164,9 @@ impl Assembly {
         let mut desired = DesiredTree::new(tree, Arc::clone(&tops));
         desired.directories = Arc::clone(&self.desired.directories);
         desired.expanded_bytes = budget.spent();
+        let mut files = Vec::from_iter(next.files.values().filter(|file| !file.misreadings.is_empty()));
+        files.sort_by_key(|file| &file.name);
+        desired.misreadings = files.iter().flat_map(|file| file.misreadings.clone()).collect();
         for group in &next.mounts {
             desired.add_mount(group.mounted());
         }

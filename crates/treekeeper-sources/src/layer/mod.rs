@@ -210,10 +210,15 @@ fn read_non_incrementally(
     }
 
     let expanded_bytes = budget.spent();
+    let mut by_name = Vec::from_iter(files);
+    by_name.sort_by_key(|file| &file.name);
+    let misread =
+        |file: &Arc<SourceFile>| treefile::misreadings(file, &rules.parse_limits, &rules.secret_names);
     match merge_layers(trees, rules) {
         Ok(desired) => (
             Some(DesiredTree {
                 expanded_bytes,
+                misreadings: by_name.into_iter().flat_map(misread).collect(),
                 ..desired
             }),
             diagnostics,

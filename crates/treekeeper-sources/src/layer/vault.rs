@@ -280,6 +280,7 @@ impl Vault {
             }),
             leaves: found,
             warnings: Vec::new(),
+            misreadings: Vec::new(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
+use treekeeper_model::{Affected, FileFinding, Fingerprint};
 
 use super::SourceFile;
 
@@ -32,4 +33,27 @@ pub struct Diagnostic {
     pub secondary: Option<Label>,
     /// A suggested fix.
     pub help: Option<String>,
+}
+/// Returns the findings for warnings about one file. No finding has an excerpt, which may hold a secret.
+pub(crate) fn file_findings(warnings: impl Iterator<Item = (Diagnostic, Affected)>) -> Vec<FileFinding> {
+    // Counting the lines for each warning would take quadratic time.
+    let mut line_ends: Option<Vec<usize>> = None;
+    let finding = |(warning, affects): (Diagnostic, Affected)| {
+        let Label { source, span, .. } = &warning.primary;
+        let line_ends = line_ends.get_or_insert_with(|| memchr::memchr_iter(b'\n', &source.bytes).collect());
+        let line = 1 + line_ends.partition_point(|end| *end < span.start);
+        let help = warning.help.map(|help| format!("; {help}")).unwrap_or_default();
+        let message = format!(
+            "{}:{line}: {}{help} [{}]",
+            source.name, warning.message, warning.code
+        );
+        let fault = (&warning.message, source.bytes.get(span.clone()));
+        FileFinding {
+            code: warning.code,
+            message: treekeeper_model::printable(&message).into_owned(),
+            fingerprint: Fingerprint::new((fault, &affects), fault),
+            affects,
+        }
+    };
+    warnings.map(finding).collect()
 }

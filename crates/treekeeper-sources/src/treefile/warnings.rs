@@ -1,22 +1,23 @@
 //! Warnings about lines that are valid but most likely mistakes; they are still parsed as in zc.zk.
 //!
-//! The checks build no tree, so that checking a big file costs little more than reading it. No message holds a
-//! value's text: values may be secret.
+//! The checks build no tree, so that checking a big file costs little more than reading it.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
+use treekeeper_model::secrets::SecretNames;
 
 use super::lines::{self, Line};
-use super::{Diagnostic, Label, SourceFile, leftovers, statements};
+use super::misread::misread_values;
+use super::{Diagnostic, Label, ParseLimits, SourceFile, statements};
 use crate::expression::{self, accidental_arithmetic};
 
 /// The maximum number of warnings per file: any more usually have the same cause.
 const WARNINGS_MAX: usize = 100;
 
 /// Returns the warnings about a file without errors, in the order of its lines.
-pub fn warnings(source: &Arc<SourceFile>) -> Vec<Diagnostic> {
+pub fn warnings(source: &Arc<SourceFile>, secrets: &SecretNames) -> Vec<Diagnostic> {
     let source = &source.readable();
     let Ok(text) = std::str::from_utf8(&source.bytes) else {
         return Vec::new();
@@ -24,21 +25,18 @@ pub fn warnings(source: &Arc<SourceFile>) -> Vec<Diagnostic> {
     let odd = statements(text)
         .filter(|(_, line)| may_be_odd(line.as_bytes()))
         .filter_map(|(at, line)| warning(source, at, line));
-    // A conflict marker between statements is an error, not a warning.
-    let is_in_text = |place: &Range<usize>| statements(text).all(|(at, _)| at != place.start);
-    let conflict = leftovers::unresolved_conflict(text.as_bytes())
-        .filter(is_in_text)
-        .map(|place| {
-            let message = "the string contains both sides of a merge conflict".to_owned();
-            diagnostic(
-                source,
-                Code::CONFLICT_IN_TEXT,
-                place,
-                message,
-                "resolve the conflict",
-            )
-        });
-    conflict.into_iter().chain(odd).take(WARNINGS_MAX).collect()
+    let misread = misread_values(source, &ParseLimits::default(), secrets).into_iter();
+    let mut all = Vec::from_iter(misread.map(|it| it.diagnostic).take(WARNINGS_MAX));
+    // Doubtful arithmetic is not reported again where it is certain.
+    let is_new = |odd: &Diagnostic| {
+        all.iter()
+            .all(|it| it.primary.span.start != odd.primary.span.start)
+    };
+    let odd = Vec::from_iter(odd.filter(is_new).take(WARNINGS_MAX));
+    all.extend(odd);
+    all.sort_by_key(|it| it.primary.span.start);
+    all.truncate(WARNINGS_MAX);
+    all
 }
 
 fn diagnostic(
@@ -131,7 +129,7 @@ mod tests {
             name: "t.zk".to_owned(),
             bytes: text.into(),
         });
-        let found = warnings(&source);
+        let found = warnings(&source, SecretNames::built_in());
         found
             .iter()
             .map(|found| found.render() + "\n")
@@ -167,25 +165,6 @@ mod tests {
             warned("# /a=1\n/t : a/b=1-2\n  x = '2026-01-02'\n  y = 60 - 15\n  u -> /b/1-2\n"),
             ""
         );
-    }
-
-    #[test]
-    fn merge_conflict_markers_in_a_string_produce_a_warning() {
-        let text = "/t\n  x = '''\\\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> topic\n'''\n";
-        insta::assert_snapshot!(warned(text), @"
-        warning[TK0504]: the string contains both sides of a merge conflict
-         --> t.zk:3:1
-          |
-        3 | <<<<<<< HEAD
-          | ^^^^^^^^^^^^
-          = help: resolve the conflict
-        ");
-        for fine in [
-            "/t\n  x = '''\nTitle\n=======\n<<<<<<< what git writes\n'''\n",
-            "/t\n<<<<<<< HEAD\n  n = 1\n=======\n  n = 2\n>>>>>>> topic\n",
-        ] {
-            assert_eq!(warned(fine), "");
-        }
     }
 
     #[test]

@@ -108,7 +108,7 @@ impl OverrideKind {
         #[rustfmt::skip]
         let (flag, commands, after_interruption, audit_phrase, consequence) = match self {
             Self::Force => ("force", ALL, Repeated, " by force",
-                "overrides ALL STOP, unconverged hosts and the commit's earlier failure"),
+                "overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure"),
             Self::NoBackup => ("no-backup", FORWARD, Repeated, " without a backup",
                 "overwrites data without a backup"),
             Self::Repair => ("repair", SYNC, Repeated, ", repairing drift",

@@ -160,6 +160,9 @@ pub enum Blocker {
     /// The plan changes a Solr schema so that an index would refuse documents, or misread them.
     #[error("{}", _0.message)]
     BreaksIndex(SchemaFinding),
+    /// The commit introduces a finding that makes a file wrong.
+    #[error("{0}")]
+    Misread(String),
     /// A commit under review makes a configset unloadable.
     #[error("{}", _0.message)]
     Unloadable(SchemaFinding),
@@ -311,6 +314,7 @@ impl Blocker {
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
             Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
+            Blocker::Misread(_) => Code::MISREAD,
             Blocker::Unloadable(_) => Code::UNLOADABLE,
             Blocker::TooLargeForSolr(_) => Code::SOLR_BUFFER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
@@ -379,6 +383,7 @@ impl Blocker {
             }
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::Misread(_) => LiftBlocker::Misread,
             Blocker::Unloadable(_) => LiftBlocker::Unloadable,
             Blocker::TooLargeForSolr(_) => LiftBlocker::SolrBuffer,
             // Solr could not say which fields its indexes hold.

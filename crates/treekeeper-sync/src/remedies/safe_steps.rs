@@ -137,6 +137,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             ];
         }
         LiftBlocker::UncheckedIndex(_) => "retry once Solr can list the index segments".into(),
+        LiftBlocker::Misread => "correct the file in git".into(),
         LiftBlocker::Unloadable => "correct the configset".into(),
         LiftBlocker::SolrBuffer => {
             "restart each Solr node with a higher -Djute.maxbuffer in SOLR_OPTS, or split the file".into()

@@ -118,6 +118,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         | Lift::ConfiguredHosts
         | Lift::Canaries
         | Lift::Turn
+        | Lift::Misread
         | Lift::FailedCommit => vec![Override::Force],
         Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
         Lift::Takeover | Lift::OtherRepository | Lift::Identities => vec![Override::Adopt],
@@ -156,6 +157,7 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
         }
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
         (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
+        (LiftBlocker::Misread, _) => "deploys the file as it is, without waiting for the hosts",
         (LiftBlocker::Canaries, _) => {
             "continues without a canary (hosts still wait for a known canary until it is back online or \
              drained)"

@@ -176,6 +176,28 @@ impl Shell for Driver<'_> {
         })
     }
 
+    fn first_parent(&mut self, commit: Revision) -> Pending<'_, Option<Revision>> {
+        let step = Step::new(format!("finding the parent of {commit:.12}"));
+        self.perform(step, async move |driver| {
+            driver
+                .git()?
+                .run(move |source| source.first_parent(&commit))
+                .await
+        })
+    }
+
+    fn edited_files(&mut self, old: Revision, new: Revision) -> Pending<'_, Option<Vec<String>>> {
+        let step = Step::new(format!(
+            "listing the files that differ between {old:.12} and {new:.12}"
+        ));
+        self.perform(step, async move |driver| {
+            driver
+                .git()?
+                .run(move |source| source.edited_files(&old, &new))
+                .await
+        })
+    }
+
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation> {
         let FilesRequest {
             revision,

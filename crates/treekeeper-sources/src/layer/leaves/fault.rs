@@ -9,6 +9,7 @@ use crate::document::graph::GraphError;
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// An error or warning about a `leaves` file.
+#[derive(Clone)]
 pub(super) struct Fault {
     pub code: Code,
     pub message: String,

@@ -15,7 +15,8 @@ mod spring;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashSet;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -23,12 +24,13 @@ pub use print::print_leaves;
 pub(super) use spring::{cipher_warning, uniform};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Mount, ZnodePath, check_name};
+use treekeeper_model::{Affected, FileFinding, Mount, ZnodePath, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
 use crate::document::too_many_marks;
 use crate::treefile::budget::{Budget, OverBudget, path_cost};
+use crate::treefile::diagnostic::file_findings;
 use crate::treefile::{Diagnostic, SourceFile};
 
 /// The maximum number of diagnostics for one file.
@@ -48,6 +50,8 @@ pub struct Leaves {
     /// Whether the file has keys for other profiles than those of the mount.
     pub has_other_profiles: bool,
     pub warnings: Vec<Diagnostic>,
+    /// All findings that make the file wrong.
+    pub misreadings: Vec<FileFinding>,
 }
 
 /// A key and its text.
@@ -118,21 +122,53 @@ pub(super) fn leaves_within(
     };
     let Reading { documents, faults } =
         read(&source, mount, limits, budget).map_err(|fault| diagnostics(vec![fault]))?;
-    let (warnings, errors): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.code.is_warning());
+    let (mut warnings, errors): (Vec<_>, Vec<_>) =
+        faults.into_iter().partition(|fault| fault.code.is_warning());
     if !errors.is_empty() {
         return Err(diagnostics(errors));
     }
     let has_other_profiles = documents
         .iter()
         .any(|it| profiles::is_inactive(it, mount.profiles.as_deref()));
+    let of_default = |document: &Vec<Leaf>| profiles::default_fault(document, mount.profiles.as_deref());
+    warnings.extend(documents.iter().filter_map(of_default));
     let leaves = applied(documents, mount, limits).map_err(diagnostics)?;
+    let misreadings = misreadings(&warnings, &leaves, &source, mount);
     let warnings = diagnostics(warnings);
     Ok(Leaves {
         source,
         leaves,
         has_other_profiles,
         warnings,
+        misreadings,
     })
+}
+
+/// Returns the warnings that make a file wrong, each with the znode of its key.
+fn misreadings(
+    warnings: &[Fault],
+    leaves: &[Leaf],
+    source: &Arc<SourceFile>,
+    mount: &Mount,
+) -> Vec<FileFinding> {
+    let by_end = LazyCell::new(|| BTreeMap::from_iter(leaves.iter().map(|leaf| (leaf.at.end, leaf))));
+    let placed = |fault: &Fault| {
+        let leaf = by_end.range(fault.at.start..).next().map(|(_, leaf)| leaf);
+        let affects = match leaf.filter(|leaf| leaf.at.start <= fault.at.start) {
+            _ if fault.code == Code::DEFAULT_PROFILE => Affected::Commit,
+            Some(leaf) => Affected::Znode(leaf.znode(&mount.at)),
+            // The key is for another profile, or overridden.
+            None if fault.code == Code::SLASH_IN_KEY => return None,
+            None => Affected::Subtree(mount.at.clone()),
+        };
+        Some((fault.clone().in_file(source), affects))
+    };
+    file_findings(
+        warnings
+            .iter()
+            .filter(|fault| fault.code.is_misreading())
+            .filter_map(placed),
+    )
 }
 
 /// Returns the merged leaves of several layers, given the lowest layer first, or the errors of the merge.

@@ -70,6 +70,31 @@ pub(super) fn is_inactive(document: &[Leaf], profiles: Option<&[String]>) -> boo
         && select(document.to_vec(), profiles).is_ok_and(|leaves| leaves.is_empty())
 }
 
+/// Returns the fault of a document that `profiles = []` selects differently than Spring, which then activates `default`.
+pub(super) fn default_fault(document: &[Leaf], profiles: Option<&[String]>) -> Option<Fault> {
+    let none = profiles.filter(|profiles| profiles.is_empty())?;
+    let condition = document
+        .iter()
+        .find(|leaf| activation(&leaf.path, &leaf.text).is_some())?;
+    let applies =
+        |profiles: &[String]| select(document.to_vec(), Some(profiles)).is_ok_and(|keys| !keys.is_empty());
+    let message = match (applies(none), applies(&["default".to_owned()])) {
+        (false, true) => {
+            "`profiles = []` drops this document, which Spring applies without an active profile"
+        }
+        (true, false) => {
+            "`profiles = []` applies this document, which Spring drops without an active profile"
+        }
+        _ => return None,
+    };
+    Some(Fault {
+        code: Code::DEFAULT_PROFILE,
+        message: message.to_owned(),
+        at: condition.at.clone(),
+        help: "write `profiles = [\"default\"]` in the [[mount]]",
+    })
+}
+
 /// Returns whether any of the comma-separated expressions of an activation key is true.
 fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
     let Some(profiles) = profiles else {
@@ -78,7 +103,7 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
             message: "the document specifies a profile, but the mount has no `profiles`".to_owned(),
             at: leaf.at.clone(),
             help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or \
-                   `profiles = []` for none",
+                   `profiles = [\"default\"]` for none",
         });
     };
     // Spring expands `${name}` at run time and Maven expands `@name@` in a build, so the value is unknown.

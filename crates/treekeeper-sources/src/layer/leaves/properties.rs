@@ -172,6 +172,7 @@ impl Source<'_> {
                 Err(fault) if fault.code == Code::TREE_TOO_LARGE => return Err(fault),
                 Err(fault) => faults.push(fault),
                 Ok(leaves) => {
+                    faults.extend(self.slash_warning(entry, separator));
                     if let Some(earlier) = known.insert(&entry.key, entries.len()) {
                         entries[earlier].clear();
                         faults.push(Fault {
@@ -186,6 +187,25 @@ impl Source<'_> {
             }
         }
         Ok(entries.into_iter().flatten().collect())
+    }
+
+    /// Returns the warning about a key whose slash becomes a level, from which Spring would read a dot.
+    fn slash_warning(&self, entry: &Entry, separator: Separator) -> Option<Fault> {
+        let key = &entry.key;
+        if separator != Separator::Slash || !key.contains('/') {
+            return None;
+        }
+        // The finding is about the key, and stays the same if the value changes.
+        let start = self.line(entry.start).start;
+        Some(Fault {
+            code: Code::SLASH_IN_KEY,
+            message: format!(
+                "the slash in {key} becomes a level, so the key is read as {}",
+                key.replace('/', ".")
+            ),
+            at: start..start,
+            help: "write the key that way, or keep it in the application's own file",
+        })
     }
 
     /// Returns the leaves of an entry: one, or the items of `name[]=a,b`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    DesiredNode, DesiredTree, KEEP_FILE, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId,
+    DesiredNode, DesiredTree, FileFinding, KEEP_FILE, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId,
     SOLR_DATA_FILE, SharedBytes, ZnodePath, printable,
 };
 
@@ -48,6 +48,7 @@ pub fn mount_within(
         budget,
         found: Vec::new(),
         has_other_profiles: false,
+        misreadings: Vec::new(),
     };
 
     // Outer mounts come first, so that only ancestors of mounts are ever created implicitly.
@@ -130,6 +131,7 @@ pub fn plan_warnings(warnings: &[Diagnostic]) -> MountWarnings {
         let kind = match warning.code {
             Code::MISPLACED_CONFIG | Code::SKIPPED_DIRECTORY => &mut lines.left_out,
             Code::STRAY_FILE => &mut lines.strays,
+            code if code.is_misreading() => continue,
             _ => &mut lines.keys,
         };
         if kind.len() < PLAN_WARNINGS_MAX {
@@ -175,6 +177,8 @@ struct Grafter<'a> {
     found: Vec<Diagnostic>,
     /// Whether the `leaves` files that were read last have keys for other profiles.
     has_other_profiles: bool,
+    /// The findings that make those files wrong.
+    misreadings: Vec<FileFinding>,
 }
 
 impl Grafter<'_> {
@@ -208,6 +212,7 @@ impl Grafter<'_> {
             has_content_warnings: declared.mount.content_warnings,
             warnings: MountWarnings {
                 has_other_profiles: std::mem::take(&mut self.has_other_profiles),
+                misreadings: std::mem::take(&mut self.misreadings).into(),
                 ..plan_warnings(warnings)
             },
         });
@@ -254,6 +259,7 @@ impl Grafter<'_> {
         }
 
         self.has_other_profiles = read.iter().any(|it| it.has_other_profiles);
+        self.misreadings = read.iter().flat_map(|it| it.misreadings.clone()).collect();
         let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
         warnings.extend(
             layers

@@ -3,11 +3,13 @@
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
-use treekeeper_model::NodeId;
+use serde_json::{Map, Value};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_model::{
+    Affected, Ciphertext, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath,
+};
 
 use super::{Finding, content};
 use crate::document::{Document, Format, entities};
@@ -22,6 +24,8 @@ pub(super) struct Inspector<'a> {
     /// The globs of all rules.
     ruled: &'a [Glob],
     secrets: &'a SecretNames,
+    /// Whether a mount's `content_warnings = false` counts.
+    has_exemptions: bool,
     /// The mounts in which a single value of sops was reported: a `leaves` file has many.
     reported: BTreeSet<&'a ZnodePath>,
     /// The paths that XML documents read as entities; only a syntax error makes them worth finding.
@@ -35,8 +39,17 @@ impl<'a> Inspector<'a> {
             desired,
             ruled,
             secrets,
+            has_exemptions: true,
             reported: BTreeSet::new(),
             entity_files: OnceCell::new(),
+        }
+    }
+
+    /// Returns an inspector that also reports the znodes that a rule or a mount exempts.
+    pub fn without_exemptions(desired: &'a DesiredTree, secrets: &'a SecretNames) -> Inspector<'a> {
+        Inspector {
+            has_exemptions: false,
+            ..Inspector::new(desired, &[], secrets)
         }
     }
 
@@ -44,7 +57,21 @@ impl<'a> Inspector<'a> {
     pub fn may_warn(name: &str, data: &[u8]) -> bool {
         Format::of_name(name).is_some()
             || (data.len() >= SUSPECT_BYTES_MIN
-                && (Ciphertext::find(data).is_some() || unresolved_conflict(data).is_some()))
+                && (Ciphertext::find(data).is_some() || has_conflict_marker(data)))
+    }
+
+    /// Returns the warning about a znode in the form that plans compare and show.
+    pub fn file_finding(&mut self, path: &ZnodePath) -> Option<FileFinding> {
+        let finding = self.warning(path)?;
+        // The first value of sops stands for all of its mount.
+        let mount = self.desired.mount_of(path).map(|it| &it.at);
+        let place = mount.filter(|_| is_sops_value(&finding.data)).unwrap_or(path);
+        Some(FileFinding {
+            code: finding.code,
+            message: finding.in_one_line(),
+            affects: Affected::Znode(path.clone()),
+            fingerprint: Fingerprint::new(place, &*finding.data),
+        })
     }
 
     /// Returns the warning about a znode.
@@ -70,7 +97,7 @@ impl<'a> Inspector<'a> {
         }
 
         let format = Format::of_name(path.name())?;
-        if self.ruled.iter().any(|glob| glob.matches(path)) {
+        if self.is_exempt(path) || self.ruled.iter().any(|glob| glob.matches(path)) {
             return None;
         }
         let document = Document::new(content(self.desired, id, format)?, format);
@@ -98,24 +125,63 @@ impl<'a> Inspector<'a> {
         let mount = self.desired.mount_of(path);
         let (code, at, problem) = match (Ciphertext::find(data), unresolved_conflict(data)) {
             (Some((program, at)), _) => {
-                let is_value = program == Ciphertext::Sops && at == 0;
-                if is_value && mount.is_some_and(|it| !self.reported.insert(&it.at)) {
+                if is_sops_value(data) && mount.is_some_and(|it| !self.reported.insert(&it.at)) {
                     return Some(None);
                 }
                 let problem =
                     format!("is encrypted with {program}, but no [[encrypted]] rule matches its file");
                 (Code::CIPHERTEXT, at, problem)
             }
-            // The parser of tree files already warns about this case.
-            (None, Some(_)) if mount.is_none() && data.starts_with(b"{") => return None,
             (None, Some(line)) => {
                 let problem = "contains both sides of a merge conflict".to_owned();
                 (Code::CONFLICT_IN_DATA, line.start, problem)
             }
+            (None, None) if mount.is_none() => return self.conflict_in_property(path, data).map(Some),
             (None, None) => return None,
         };
-        let is_wanted = mount.is_none_or(|it| it.has_content_warnings);
-        Some(is_wanted.then(|| Finding::of_content(code, path, data, at, &problem, self.secrets)))
+        Some(
+            (!self.is_exempt(path))
+                .then(|| Finding::of_content(code, path, data, at, &problem, self.secrets)),
+        )
+    }
+
+    /// Returns the warning about a property of a tree file that has a merge conflict in a string.
+    fn conflict_in_property(&self, path: &ZnodePath, data: &SharedBytes) -> Option<Finding> {
+        if !has_conflict_marker(data) {
+            return None;
+        }
+        let properties: Map<String, Value> = serde_json::from_slice(data).ok()?;
+        let (key, _) = properties.into_iter().find(|(_, value)| has_conflict(value))?;
+        let problem = format!("contains both sides of a merge conflict in {key}");
+        Some(Finding {
+            key: Some(key),
+            ..Finding::of_content(Code::CONFLICT_IN_TEXT, path, data, 0, &problem, self.secrets)
+        })
+    }
+
+    fn is_exempt(&self, path: &ZnodePath) -> bool {
+        self.has_exemptions
+            && self
+                .desired
+                .mount_of(path)
+                .is_some_and(|it| !it.has_content_warnings)
+    }
+}
+
+fn is_sops_value(data: &[u8]) -> bool {
+    Ciphertext::find(data) == Some((Ciphertext::Sops, 0))
+}
+
+fn has_conflict_marker(data: &[u8]) -> bool {
+    memchr::memmem::find(data, b"<<<<<<<").is_some()
+}
+
+fn has_conflict(value: &Value) -> bool {
+    match value {
+        Value::String(text) => unresolved_conflict(text.as_bytes()).is_some(),
+        Value::Array(items) => items.iter().any(has_conflict),
+        Value::Object(entries) => entries.values().any(has_conflict),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }
 

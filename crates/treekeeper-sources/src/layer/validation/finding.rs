@@ -187,13 +187,14 @@ impl Finding {
     pub(super) fn help(&self) -> Option<&'static str> {
         match self.code {
             Code::UNPARSABLE => Some(
-                "add a [[validate]] rule to the repository file to make this warning an error, or to specify \
-                 another format",
+                "correct the file; if the application reads it as it is, set `content_warnings = false` in the \
+                 [[mount]]",
             ),
             Code::CIPHERTEXT => Some(
                 "add an [[encrypted]] rule; if the application decrypts the data, set \
                  `content_warnings = false` in the [[mount]]",
             ),
+            Code::CONFLICT_IN_TEXT => Some("resolve the conflict; if the markers are intended, indent them"),
             Code::CONFLICT_IN_DATA => Some(
                 "resolve the conflict; if the markers are intended, set `content_warnings = false` in the \
                  [[mount]]",
@@ -249,10 +250,7 @@ impl Finding {
     }
 
     pub(super) fn in_one_line(&self) -> String {
-        let help = match self.help() {
-            Some(help) if self.code != Code::UNPARSABLE => format!("; {help}"),
-            _ => String::new(),
-        };
+        let help = self.help().map(|help| format!("; {help}")).unwrap_or_default();
         format!("{} (line {}){help} [{}]", self.message, self.line(), self.code)
     }
 

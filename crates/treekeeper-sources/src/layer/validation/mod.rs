@@ -30,18 +30,18 @@ use treekeeper_model::dubbo::{RuleKind, is_center};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
-    DesiredTree, Encrypted, NodeId, Ownership, SharedBytes, ZnodePath, file_path, json_fault, printable,
+    Affected, DesiredTree, Encrypted, FileFinding, NodeId, Ownership, SharedBytes, ZnodePath, file_path,
+    json_fault, printable,
 };
 
 use self::content::Inspector;
 use crate::document::Format;
 use crate::treefile::budget::Budget;
+use crate::treefile::diagnostic::file_findings;
 use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of findings for one tree.
 const FINDINGS_MAX: usize = 100;
-/// The maximum number of warnings about changed znodes that a plan lists.
-const WARNINGS_MAX: usize = 20;
 
 /// A `[[validate]]` rule of a repository file.
 #[derive(Clone, Debug)]
@@ -70,8 +70,10 @@ pub struct Checks {
 #[derive(Clone, Debug, Default)]
 pub struct ValidationSummary {
     globs: Vec<Glob>,
-    /// The warnings about the repository files.
-    of_rules: Vec<String>,
+    /// The warnings about the rules and their schemas; safe to print.
+    pub idle: Vec<String>,
+    /// The findings about the repository files.
+    of_settings: Vec<FileFinding>,
 }
 
 impl Rule {
@@ -300,9 +302,14 @@ impl Checks {
             let file = printable(&found.primary.source.name);
             format!("{file}:{}: {} [{}]", found.place().0, found.message, found.code)
         };
+        let is_of_same_file =
+            |one: &Diagnostic, other: &Diagnostic| one.primary.source.name == other.primary.source.name;
+        let findings =
+            |file: &[Diagnostic]| file_findings(file.iter().map(|it| (it.clone(), Affected::Commit)));
         ValidationSummary {
             globs: self.globs(),
-            of_rules: warnings.iter().chain(&self.idle(desired)).map(line).collect(),
+            idle: self.idle(desired).iter().map(line).collect(),
+            of_settings: warnings.chunk_by(is_of_same_file).flat_map(findings).collect(),
         }
     }
 
@@ -315,23 +322,45 @@ impl Checks {
 }
 
 impl ValidationSummary {
-    /// Returns the warnings of a plan that writes these znodes; they are safe to print.
-    pub fn warnings<'a>(
+    /// Returns the findings about a commit's files, and about the data of the znodes that a plan writes.
+    pub fn findings<'a>(
         &self,
         desired: &DesiredTree,
         written: impl Iterator<Item = (&'a ZnodePath, &'a [u8])>,
         secrets: &SecretNames,
-    ) -> Vec<String> {
+    ) -> Vec<FileFinding> {
         let mut inspector = Inspector::new(desired, &self.globs, secrets);
         let candidates =
             written.filter(|(path, data)| dubbo::may_be_rule(path) || Inspector::may_warn(path.name(), data));
-        let mut found = candidates.filter_map(|(path, _)| inspector.warning(path));
-        let mut warnings = self.of_rules.clone();
-        warnings.extend(found.by_ref().take(WARNINGS_MAX).map(|it| it.in_one_line()));
-        if let more @ 1.. = found.count() {
-            warnings.push(format!("content warnings not shown: {more}"));
-        }
-        warnings
+        let of_data = candidates.filter_map(|(path, _)| inspector.file_finding(path));
+        self.of_files(desired).chain(of_data).collect()
+    }
+
+    /// Returns the findings of an `earlier` commit, whose summary this is, that can equal those of a later one.
+    pub fn earlier_findings(
+        &self,
+        earlier: &DesiredTree,
+        later: &DesiredTree,
+        findings: &[FileFinding],
+        secrets: &SecretNames,
+    ) -> Vec<FileFinding> {
+        // The data of a changed znode may have moved to another one.
+        let changed = earlier.tree.changed_since(&later.tree).into_iter();
+        let mut paths = BTreeSet::from_iter(changed.map(|id| earlier.tree.path(id)));
+        paths.extend(findings.iter().filter_map(|it| it.affects.path().cloned()));
+
+        let mut inspector = Inspector::without_exemptions(earlier, secrets);
+        let of_data = paths.iter().filter_map(|path| inspector.file_finding(path));
+        self.of_files(earlier).chain(of_data).collect()
+    }
+
+    fn of_files<'a>(&'a self, desired: &'a DesiredTree) -> impl Iterator<Item = FileFinding> + 'a {
+        let of_mounts = desired.mounted.iter().flat_map(|it| &*it.warnings.misreadings);
+        self.of_settings
+            .iter()
+            .chain(&*desired.misreadings)
+            .chain(of_mounts)
+            .cloned()
     }
 }
 

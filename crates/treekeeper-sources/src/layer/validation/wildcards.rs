@@ -7,14 +7,26 @@ use crate::treefile::{Diagnostic, Label};
 
 /// Returns the warning about a glob that is written at `label`, if it has an unsupported wildcard.
 pub fn wildcard_warning(glob: &str, label: Label) -> Option<Diagnostic> {
-    let wildcard = printable(unsupported(glob)?);
+    let found = unsupported(glob)?;
+    let wildcard = printable(found);
     Some(Diagnostic {
         code: Code::UNSUPPORTED_WILDCARD,
         message: format!("{wildcard} is not a supported wildcard and is matched literally"),
         primary: label,
         secondary: None,
-        help: Some("use * or **, or list the alternatives as separate globs".to_owned()),
+        help: Some(printable(&cure(glob, found)).into_owned()),
     })
+}
+
+/// Returns the globs that replace one with this wildcard.
+fn cure(glob: &str, wildcard: &str) -> String {
+    let with = |text: &str| format!("\"{}\"", glob.replacen(wildcard, text, 1));
+    match wildcard.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+        Some(list) if list.contains(',') => {
+            format!("write {}", Vec::from_iter(list.split(',').map(with)).join(", "))
+        }
+        _ => format!("write {}, or a glob for each alternative", with("*")),
+    }
 }
 
 /// Returns the first `?`, `{a,b}` or `[a-z]` of a glob. `[0]` is an item of a list, and `[key]` a key of Spring's.

@@ -13,7 +13,6 @@ use super::{Deployment, Evaluated};
 use crate::gate::Relation;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{FailureKind, Scope};
 
 /// The maximum number of interrupted commits, and of rolled-back commits, that the state records.
 const REMEMBERED_MAX: usize = 8;
@@ -49,17 +48,9 @@ impl Evaluated {
         reading: &Reading<'_>,
         revision: Revision,
     ) -> Result<(), End> {
-        let request = self
-            .resolved
-            .versions(reading)
-            .files_request(revision.clone(), Scope::default());
-        let tree = match run.shell.read_files(request).await {
-            Ok(evaluation) => evaluation.ok().map(|files| files.desired),
-            Err(failure) => match failure.kind {
-                FailureKind::Error | FailureKind::ConnectionBreaks => None,
-                FailureKind::Interrupted | FailureKind::SessionLost => return Err(failure.into()),
-            },
-        };
+        let versions = self.resolved.versions(reading);
+        let files = versions.read_other(run, revision.clone()).await?;
+        let tree = files.map(|files| files.desired);
         self.earlier.trees.insert(revision, tree);
         Ok(())
     }

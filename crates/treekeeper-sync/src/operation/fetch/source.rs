@@ -6,7 +6,8 @@ use treekeeper_model::cluster::{ClusterState, Meaning};
 use treekeeper_model::{Layers, Revision, history};
 
 use super::versions::Versions;
-use crate::operation::{FilesRequest, Scope};
+use crate::operation::run::{End, Run};
+use crate::operation::{FailureKind, FilesRequest, Scope, ValidFiles};
 
 impl Versions<'_> {
     /// Returns whether the commit is from another branch than the cluster has recorded.
@@ -78,6 +79,18 @@ impl Versions<'_> {
             path,
             rules: Arc::new(rules),
             prefetch,
+        }
+    }
+
+    /// Reads the files of another commit than the target; `None` if they are invalid, or gone from a rewritten history.
+    pub async fn read_other(&self, run: &mut Run<'_>, revision: Revision) -> Result<Option<ValidFiles>, End> {
+        let request = self.files_request(revision, Scope::default());
+        match run.shell.read_files(request).await {
+            Ok(evaluation) => Ok(evaluation.ok()),
+            Err(failure) => match failure.kind {
+                FailureKind::Error | FailureKind::ConnectionBreaks => Ok(None),
+                FailureKind::Interrupted | FailureKind::SessionLost => Err(failure.into()),
+            },
         }
     }
 

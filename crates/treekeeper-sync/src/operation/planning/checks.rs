@@ -83,7 +83,7 @@ pub(super) fn check_sync(
     for warning in super::mounts::warnings(&plan, desired, live) {
         run.receipt.warn_once(warning);
     }
-    deployment.warn_of_content(&plan, run);
+    deployment.warn_of_idle_settings(run);
     deployment.warn_of_final_newlines(&plan, live, &mut run.receipt);
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.log_files(run);
@@ -219,16 +219,12 @@ impl Deployment<'_> {
         });
         Some(losses)
     }
-    /// Warns of rules that check nothing, of the data of written znodes, and of ignored definitions.
-    fn warn_of_content(&self, plan: &Plan, run: &mut Run<'_>) {
+
+    /// Warns of rules that check nothing, and of ignored definitions.
+    fn warn_of_idle_settings(&self, run: &mut Run<'_>) {
         let desired = self.desired;
-        let written = plan
-            .changes
-            .iter()
-            .filter_map(|change| Some((change.path(), change.data()?)));
-        let secrets = &self.context.secrets;
-        for warning in self.files.validated.warnings(desired, written, secrets) {
-            run.receipt.warn_once(warning);
+        for warning in &self.files.validated.idle {
+            run.receipt.warn_once(warning.clone());
         }
         // A daemon, which has a cache, plans too often to walk the tree each time.
         if run.cache.is_none() && self.options.mode != Mode::Apply {

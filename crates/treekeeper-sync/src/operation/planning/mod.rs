@@ -14,6 +14,7 @@ mod directories;
 mod drift;
 mod edit;
 mod ignored;
+mod misreadings;
 mod mounts;
 mod newlines;
 mod owned;
@@ -118,6 +119,9 @@ pub async fn plan(
     };
     blockers.extend(checks::losses(reading, deployment, &plan, over));
     blockers.extend(draft.blockers);
+    if let Some(deployment) = deployment {
+        blockers.extend(misreadings::check(run, deployment, &plan).await?);
+    }
     blockers.extend(progress.backup_blocker());
     if operation.options.mode == Mode::Plan {
         run.receipt.blockers.extend(blockers);

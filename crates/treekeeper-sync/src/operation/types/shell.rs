@@ -51,6 +51,16 @@ pub trait Shell {
         commits_max: usize,
     ) -> Pending<'_, Vec<Revision>>;
 
+    /// Returns the first parent of a commit, if the repository has it.
+    fn first_parent(&mut self, _commit: Revision) -> Pending<'_, Option<Revision>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Lists the files that differ between two commits, below the directory of the tree files; `None` if git cannot.
+    fn edited_files(&mut self, _old: Revision, _new: Revision) -> Pending<'_, Option<Vec<String>>> {
+        Box::pin(async { Ok(None) })
+    }
+
     /// Reads and evaluates the files of a commit.
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation>;
 

@@ -133,7 +133,7 @@ fn spring_files_are_mounted_as_leaves() {
     from = "."
     layout = "leaves"
     ignore = ["*.json"]
-    profiles = []  # the active Spring profiles
+    profiles = ["default"]  # the active Spring profiles
 
     /config /config/application /config/application/port /config/shop /config/shop/port
     "#);
@@ -164,7 +164,7 @@ fn compose_files_and_built_in_spring_files_are_never_mounted() {
     from = "ops/config"
     layout = "leaves"
     ignore = ["/compose.yml", "/docker-compose.prod.yml"]
-    profiles = []  # the active Spring profiles
+    profiles = ["default"]  # the active Spring profiles
 
     /config /config/application /config/application/port /config/composer /config/composer/port
     "#);

@@ -59,8 +59,12 @@ fn note_drift(plan: &Plan, cluster: &ClusterReading, receipt: &mut Receipt) {
 
 /// Warns of ACLs that are not as they were written.
 fn warn_of_changed_acls(plan: &Plan, read: &[FoundAcl], receipt: &mut Receipt) {
-    let is_kept =
-        |acl: &Acl, found: &FoundAcl| matches!(found, FoundAcl::Present(it) if it.acl.is_same_as(acl));
+    let is_kept = |acl: &Acl, found: &FoundAcl| match found {
+        // The server has put our identities in place of the creator.
+        FoundAcl::Present(it) if *acl == Acl::creator() => it.acl.anonymous_permissions() == 0,
+        FoundAcl::Present(it) => it.acl.is_same_as(acl),
+        _ => false,
+    };
     let differing = written(plan)
         .into_iter()
         .zip(read)

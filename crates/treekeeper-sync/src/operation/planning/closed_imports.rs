@@ -20,8 +20,6 @@ struct MarkedWrite {
     path: ZnodePath,
     /// The existing znode whose ACL applies: the written one, or the nearest ancestor of a new one.
     existing: ZnodePath,
-    /// The nearest marked znode at or above `path`.
-    mark: ZnodePath,
 }
 
 /// Restricts the marked znodes that a plan creates to our identity, and returns the reasons to refuse the plan.
@@ -34,7 +32,7 @@ pub async fn check(run: &mut Run<'_>, operation: &Operation, plan: &mut Plan) ->
     let session = run.shell.survey(Scope::default()).await?.session;
     // A server that cannot report identities has accepted our credentials.
     let has_identity = session.is_none_or(|all| all.iter().any(Identity::is_authenticated));
-    let paths: BTreeSet<&ZnodePath> = writes.iter().flat_map(|it| [&it.existing, &it.mark]).collect();
+    let paths: BTreeSet<&ZnodePath> = writes.iter().map(|it| &it.existing).collect();
     let found = run
         .shell
         .read_acls(paths.iter().copied().cloned().collect())
@@ -49,10 +47,9 @@ pub async fn check(run: &mut Run<'_>, operation: &Operation, plan: &mut Plan) ->
     let own = Arc::new(Acl::creator());
     let mut unclosable = Vec::new();
     let mut exposed = Vec::new();
-    for MarkedWrite { path, existing, mark } in &writes {
+    for MarkedWrite { path, existing } in &writes {
         if path == existing {
-            // Below a closed znode, an open one is an exception that the file cannot show.
-            if [path, mark].iter().all(|it| acls.get(it).is_some_and(is_open)) {
+            if acls.get(path).is_some_and(is_open) {
                 exposed.push(path.clone());
             }
             continue;
@@ -104,9 +101,9 @@ fn marked_writes(marks: &BTreeSet<ZnodePath>, plan: &Plan) -> Vec<MarkedWrite> {
     let created: BTreeSet<&ZnodePath> = creates.iter().map(Change::path).collect();
     let marked = |path: &ZnodePath| {
         let upwards = || successors(Some(path.clone()), ZnodePath::parent);
+        upwards().find(|it| marks.contains(it))?;
         Some(MarkedWrite {
             path: path.clone(),
-            mark: upwards().find(|it| marks.contains(it))?,
             existing: upwards().find(|it| !created.contains(it))?,
         })
     };

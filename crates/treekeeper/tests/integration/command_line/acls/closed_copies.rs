@@ -278,6 +278,8 @@ fn import_writes_marked_data_only_to_closed_znodes() {
     assert_eq!(target.session().text("/shop/signing"), r#"{"n":1}"#);
 
     close(&target, "/shop/signing", &[("keeper", Permissions::ALL)]);
+    assert!(import(&target, &text, "", 3).contains("/shop/signing/old"));
+    close(&target, "/shop/signing/old", &[("keeper", Permissions::ALL)]);
     import(&target, &text, "", 0);
     assert_eq!(target.keeper().text("/shop/signing"), r#"{"n":2}"#);
 }

@@ -477,15 +477,26 @@ impl Acl {
         acl
     }
 
-    /// Returns the ACL with the ADMIN grants of `other` added, unless it already grants ADMIN. A grant to anyone is
-    /// never added, since it would open the znode.
+    /// Returns the ACL without ADMIN for the identities that lack it in `other`. If nobody has it then, the ADMIN grants
+    /// of `other` are added, except a grant to anyone, which would open the znode.
     pub fn with_admins_of(self, other: &Acl) -> Acl {
-        if !self.having(ADMIN).0.is_empty() {
-            return self;
+        let limited = self.grants().filter_map(|(identity, permissions)| {
+            let is_admin = identity == Identity::creator()
+                || other.granted_to(std::slice::from_ref(&identity)) & ADMIN != 0;
+            let permissions = if is_admin {
+                permissions
+            } else {
+                permissions & !ADMIN
+            };
+            (permissions != 0).then_some((identity, permissions))
+        });
+        let acl = Acl::of_grants(limited);
+        if !acl.having(ADMIN).0.is_empty() {
+            return acl;
         }
         let admins = other.writable().having(ADMIN).0.into_iter();
         let named = admins.filter(|entry| !entry.is_for_anyone());
-        Acl::of_grants(self.grants().chain(named.map(|entry| (entry.identity(), ADMIN))))
+        Acl::of_grants(acl.grants().chain(named.map(|entry| (entry.identity(), ADMIN))))
     }
 
     /// Returns whether the ACL grants no permission beyond those of `other`.

@@ -14,7 +14,9 @@ use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable, quoted};
 
 use super::deleted_acls::{AclWrites, Deletions, read_lineage, remembered};
-use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
+use super::restored_acls::{
+    check_restrictions, closed_parents, keep_secrets_closed, known_identities, open_parents, overwritten,
+};
 use crate::gate::{Blocker, Policy};
 use crate::operation::evaluate::Deployment;
 use crate::operation::read::Reading;
@@ -32,6 +34,8 @@ pub struct AclOutcome {
     /// The identities of `self`, if the commit has rules.
     pub identities: Option<Vec<String>>,
     pub deleted: AclWrites,
+    /// See [`known_identities`].
+    pub known: Vec<Identity>,
 }
 
 /// The inputs and the findings of one check.
@@ -123,6 +127,7 @@ pub async fn check(
     Ok(AclOutcome {
         identities: planner.identities(),
         blockers: planner.acl_blockers(),
+        known: known_identities(operation, &planner.session),
         deleted,
     })
 }
@@ -191,13 +196,12 @@ impl AclPlanner<'_> {
                 .warn_once("ACLs are not compared, because snapshots do not contain ACLs".to_owned());
         }
 
-        // A restore may have to open the ACLs of parents temporarily, to create znodes below them.
-        let has_parents = self.operation.restored().is_some()
-            && !(plan.parents.is_empty() && closed_parents(self.operation).is_empty());
+        // A restore may have to restrict znodes, or to open the ACLs of parents temporarily.
+        let restores = self.operation.restored().is_some() && !plan.is_empty();
         let is_needed = has_rules
             || has_encrypted
             || !self.previewed_secrets(plan).is_empty()
-            || has_parents
+            || restores
             || self.has_unusual_acls(plan, lineage)
             || !self.restored_targets(live).is_empty();
         if !is_needed || self.operation.redaction.is_some() {
@@ -227,11 +231,8 @@ impl AclPlanner<'_> {
 
         // These ACLs are always read afresh, because the safety of a write or of a secret depends on them.
         let mut others = AclCheck::uncached_paths(plan, self.desired, &targets);
-        others.extend(
-            closed_parents(self.operation)
-                .into_iter()
-                .map(|it| it.path.clone()),
-        );
+        let restored = [closed_parents(self.operation), overwritten(self.operation, plan)];
+        others.extend(restored.iter().flatten().map(|it| it.path.clone()));
         for path in self.previewed_secrets(plan) {
             others.extend(path.parent());
             others.insert(path.clone());
@@ -369,7 +370,8 @@ impl AclPlanner<'_> {
             && let Some(principal) = acls.iter().find_map(|acl| acl.undefined())
         {
             warnings.push(format!(
-                "[acl.principals] does not define {}, so any identity with its permissions counts as that principal",
+                "[acl.principals] does not define {}, so any identity with its permissions counts as that \
+                 principal",
                 quoted(principal)
             ));
         }
@@ -490,8 +492,7 @@ impl AclPlanner<'_> {
             ));
         }
 
-        let principals = self.operation.context.acl.principals.values().flatten();
-        let known: Vec<Identity> = self.session.iter().chain(principals).cloned().collect();
+        let known = known_identities(self.operation, &self.session);
         let saved = self.operation.restored().into_iter();
         let saved = saved.flat_map(|restore| restore.znodes.iter().chain(&restore.parents));
         let restored = saved
@@ -537,6 +538,8 @@ impl AclPlanner<'_> {
             verdict.faults.extend(check.unguardable(path, &verdict.acls));
         }
         self.adopt_verdict(plan, verdict);
+        let faults = check_restrictions(self.operation, plan, &self.session, &others, self.receipt);
+        self.faults.extend(faults);
         open_parents(self.operation, plan, &self.session, &self.own, &others);
     }
 

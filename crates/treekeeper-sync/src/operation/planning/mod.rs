@@ -27,7 +27,7 @@ mod undone;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::acl::Acl;
+use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::{Intent, LiveTree, ZnodePath};
 
 use self::configsets::SolrCheck;
@@ -60,6 +60,7 @@ struct Draft {
     plan: Arc<Plan>,
     solr: SolrCheck,
     identities: Option<Vec<String>>,
+    known_identities: Vec<Identity>,
     deleted_acls: AclWrites,
     blockers: Vec<Blocker>,
 }
@@ -101,7 +102,7 @@ pub async fn plan(
     let restored_acls = match operation.restored() {
         Some(restore) => {
             restore::warn_of_unknown_ownership(restore, &plan, &mut run.receipt);
-            restored_acls::saved_acls(restore, &plan)
+            restored_acls::saved_acls(restore, &plan, &draft.known_identities)
         }
         None => BTreeMap::new(),
     };
@@ -218,6 +219,7 @@ async fn make_draft(
     Ok(Draft {
         solr,
         identities: acls.identities,
+        known_identities: acls.known,
         deleted_acls: acls.deleted,
         ..draft
     })

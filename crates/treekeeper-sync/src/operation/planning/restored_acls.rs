@@ -8,11 +8,11 @@ use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{NAMED_MAX, SecretPaths, ZnodePath, listed, printable};
 
 use crate::operation::{Operation, Receipt, Restore};
-use crate::plan::acls::{AclChange, AclPlan, DeferredAcl, FoundAcl, SetAcl};
+use crate::plan::acls::{AclChange, AclFault, AclPlan, DeferredAcl, FoundAcl, SetAcl};
 use crate::plan::{Change, Plan};
 
-/// Returns the saved ACLs of the znodes that a restore puts back.
-pub fn saved_acls(restore: &Restore, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
+/// Returns the saved ACLs of the znodes that a restore puts back; `known` identities complete their masked digests.
+pub fn saved_acls(restore: &Restore, plan: &Plan, known: &[Identity]) -> BTreeMap<ZnodePath, Acl> {
     let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
     let originals = restore.znodes.iter().chain(&restore.parents).filter(|original| {
         original.replaced.is_data()
@@ -20,7 +20,7 @@ pub fn saved_acls(restore: &Restore, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
             && plan.acls.change_at(&original.path).is_none()
     });
     let mut acls: BTreeMap<_, _> = originals
-        .map(|original| (original.path.clone(), original.acl.clone()))
+        .map(|original| (original.path.clone(), original.acl.completed(known)))
         .collect();
     let created: BTreeSet<&ZnodePath> = plan.parts().0.iter().map(Change::path).collect();
     let closings = plan
@@ -30,6 +30,59 @@ pub fn saved_acls(restore: &Restore, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
         .filter(|it| created.contains(&it.call.path));
     acls.extend(closings.map(|it| (it.call.path.clone(), it.interim.clone())));
     acls
+}
+
+/// Returns the identities whose digests are known in full: the session's and the configured principals.
+pub fn known_identities(operation: &Operation, session: &[Identity]) -> Vec<Identity> {
+    let principals = operation.context.acl.principals.values().flatten();
+    session.iter().chain(principals).cloned().collect()
+}
+
+/// Returns the originals whose data a restore writes to existing znodes.
+pub fn overwritten<'a>(operation: &'a Operation, plan: &Plan) -> Vec<&'a OriginalZnode> {
+    let Some(restore) = operation.restored() else {
+        return Vec::new();
+    };
+    let written: BTreeSet<&ZnodePath> = plan.parts().1.iter().map(Change::path).collect();
+    let is_written = |it: &&OriginalZnode| it.replaced.is_data() && written.contains(&it.path);
+    restore.znodes.iter().filter(is_written).collect()
+}
+
+/// Names the existing znodes that a restore must restrict before it writes their data, and returns a fault for each
+/// that it cannot. ACLs are set one by one, so a failure on the way would leave the earlier ones changed.
+///
+/// `session` is empty if the server cannot name our identities.
+pub fn check_restrictions(
+    operation: &Operation,
+    plan: &Plan,
+    session: &[Identity],
+    found: &BTreeMap<ZnodePath, FoundAcl>,
+    receipt: &mut Receipt,
+) -> Vec<AclFault> {
+    let known = known_identities(operation, session);
+    let mut faults = Vec::new();
+    let mut restricted = Vec::new();
+    for OriginalZnode { path, acl, .. } in overwritten(operation, plan) {
+        let Some(FoundAcl::Present(live)) = found.get(path) else {
+            continue;
+        };
+        if live.acl.is_within(&acl.completed(&known)) || plan.acls.change_at(path).is_some() {
+            continue;
+        }
+        let lacks_admin = !session.is_empty() && live.acl.possibly_granted_to(session) & ADMIN == 0;
+        if lacks_admin || live.acl.is_masked() {
+            faults.push(AclFault::NotAdmin(path.clone()));
+        } else {
+            restricted.push(printable(path.as_str()));
+        }
+    }
+    if !restricted.is_empty() {
+        receipt.warn_once(format!(
+            "the saved ACL of {} replaces the current one, which allows more",
+            listed(&restricted, NAMED_MAX)
+        ));
+    }
+    faults
 }
 
 /// Returns the deleted parents of a restore's znodes whose saved ACLs may not let us create children.

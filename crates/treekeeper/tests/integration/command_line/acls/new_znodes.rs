@@ -249,11 +249,11 @@ fn below(acl: &str) -> Fixture {
 fn new_znode_below_masked_digests_is_refused_before_the_first_write() {
     let fixture = below("app:cdrwa keeper:cdrw");
     fixture.commit_with_settings("second", WITH_KEY, "");
-    assert_snapshot!(lines_about(&fixture.transcript("sync", 3), ": "), @"
+    assert_snapshot!(lines_about(&fixture.transcript("sync", 3), ": "), @r"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1023]: the ACL of the new znode /shop/signing cannot be written: ZooKeeper hides the hash of digest:app from clients without the permission `a` (and 1 more of the same kind)
-    hint: define those digests in [acl.principals], grant treekeeper `a` on the parent, or give the znode an [[acl.rule]]
+    hint: give the znode an [[acl.rule]], or define those digests in [acl.principals]; if it inherits them, you can also grant treekeeper `a` on the parent
     ");
     fixture.transcript("plan --check", 3);
     let file = fixture.treekeeper.file("shop.zk", WITH_KEY);
@@ -399,4 +399,56 @@ fn secret_is_not_written_where_anyone_can_read_against_the_rule_except_in_a_roll
     fixture.transcript("unpin", 0);
     fixture.transcript("sync", 0);
     assert_eq!(acl_for(&fixture, "keeper", "/shop/db"), "keeper:cdrwa");
+}
+
+/// Returns a cluster whose backup 2 has `/shop/a` and `/shop/b` with one ACL, and in which they have other data now.
+fn overwritten(acl: &str) -> Fixture {
+    let fixture = Fixture::builder().logins("").build();
+    fixture.commit_tree("/shop\n");
+    fixture.transcript("sync", 0);
+    for data in ["old", "new"] {
+        for path in ["/shop/a", "/shop/b"] {
+            fixture.session().create(path, data.as_bytes());
+        }
+        if data == "old" {
+            set_acl(&fixture, "/shop/a /shop/b", acl);
+            fixture.transcript("sync --repair", 0);
+        }
+    }
+    fixture
+}
+
+#[test]
+fn restore_that_cannot_restrict_one_znode_changes_no_acl() {
+    let fixture = overwritten("keeper:cdrwa");
+    set_acl(&fixture, "/shop/a", "app:r keeper:cdrwa");
+    set_acl(&fixture, "/shop/b", "app:cdrwa keeper:cdrw");
+    for command in ["restore 2 --dry-run", "restore 2"] {
+        assert!(
+            fixture
+                .transcript(command, 3)
+                .contains("the ACL of /shop/b cannot be changed")
+        );
+    }
+    assert_eq!(acl_for(&fixture, "app", "/shop/a"), "app:r keeper:cdrwa");
+}
+
+#[test]
+fn restore_names_a_replaced_acl_and_returns_no_revoked_admin() {
+    let fixture = overwritten("bob:cdrwa keeper:cdrwa");
+    set_acl(&fixture, "/shop/a", "app:r keeper:cdrwa");
+    assert!(
+        fixture
+            .transcript("restore 2 /shop/a", 0)
+            .contains("the saved ACL of /shop/a replaces")
+    );
+    assert_eq!(acl_for(&fixture, "keeper", "/shop/a"), "bob:cdrw keeper:cdrwa");
+}
+
+#[test]
+fn restore_completes_our_own_masked_digest() {
+    let fixture = overwritten("keeper:rw");
+    wait(fixture.keeper().client().delete("/shop/a", -1)).unwrap();
+    fixture.transcript("restore 2 /shop/a", 0);
+    assert_eq!(acl_for(&fixture, "keeper", "/shop/a"), "keeper:rw");
 }

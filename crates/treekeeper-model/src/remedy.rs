@@ -86,8 +86,10 @@ pub enum LiftBlocker {
     Conflict(Vec<ZnodePath>),
     /// Such conflicts without a deployed commit, which `capture` needs.
     FirstConflict(Vec<ZnodePath>),
-    /// A backup that cannot be made.
-    Backup,
+    /// A backup that exceeds its store.
+    BackupSize,
+    /// A backup that cannot be written.
+    BackupStore,
     /// A configset that a Solr collection uses.
     Configset(ZnodePath),
     /// A configset whose new schema would break an index.

@@ -40,6 +40,7 @@ pub(super) async fn check_backup_access(session: &Session, receipt: &mut Receipt
     let blocker = Blocker::NoBackup {
         znodes: backup.znodes,
         why: why.to_string(),
+        is_too_large: false,
     };
     backup.not_saved += std::mem::take(&mut backup.znodes);
     backup.reason = Some(why);

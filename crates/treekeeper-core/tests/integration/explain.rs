@@ -345,6 +345,7 @@ fn catalog_examples_match_the_actual_refusal_messages() {
         Blocker::NoBackup {
             znodes: 3,
             why: treekeeper_sync::operation::Unsaved::TooLarge(1_000).to_string(),
+            is_too_large: true,
         },
         withheld(
             "the commit already failed in this cluster: the health check responded with 503 Service Unavailable",

@@ -189,7 +189,11 @@ pub enum Blocker {
         "the plan would overwrite {znodes} znode{} that cannot be restored from git, and {why}",
         if *znodes == 1 { "" } else { "s" }
     )]
-    NoBackup { znodes: usize, why: String },
+    NoBackup {
+        znodes: usize,
+        why: String,
+        is_too_large: bool,
+    },
     /// An ACL is refused; `more` further znodes have a fault of the same kind.
     #[error("{fault}{}", likewise(*more))]
     Acl { fault: AclFault, more: usize },
@@ -408,7 +412,10 @@ impl Blocker {
             Blocker::NotTakenOver(unnamed) => LiftBlocker::FirstSync(unnamed.roots.clone()),
             Blocker::Drift(_) => LiftBlocker::Drift,
             Blocker::Conflict(conflicts) => conflicts.lift(),
-            Blocker::NoBackup { .. } => LiftBlocker::Backup,
+            Blocker::NoBackup {
+                is_too_large: true, ..
+            } => LiftBlocker::BackupSize,
+            Blocker::NoBackup { .. } => LiftBlocker::BackupStore,
             Blocker::Acl { fault, .. } => fault.lift(),
             Blocker::Vetoed { .. } => LiftBlocker::Veto,
             Blocker::Withheld(withheld) => withheld.lift.clone(),

@@ -92,10 +92,10 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::FirstConflict(_) => {
             "to keep the live value, copy it into the repository and commit".into()
         }
-        LiftBlocker::Backup => of_backup(
-            "raise `bytes_max` in [backup], or grant write access to /treekeeper/backups",
-            command,
-        ),
+        LiftBlocker::BackupSize => of_backup("raise `bytes_max` in [backup]", command),
+        LiftBlocker::BackupStore => {
+            of_backup("grant treekeeper all permissions on /treekeeper/backups", command)
+        }
         LiftBlocker::AclStore => of_backup(
             "grant treekeeper all permissions on /treekeeper/acls, or delete that znode if it is damaged",
             command,
@@ -299,11 +299,13 @@ fn of_acls(lift: &LiftBlocker) -> String {
             "correct the rule, or define the principal in [acl.principals] of the machine configuration"
         }
         LiftBlocker::MaskedAcl => {
-            "define those digests in [acl.principals], grant treekeeper `a` on the parent, or give the znode an \
-             [[acl.rule]]"
+            "give the znode an [[acl.rule]], or define those digests in [acl.principals]; if it inherits \
+             them, \
+             you can also grant treekeeper `a` on the parent"
         }
         LiftBlocker::ForgottenAcl => {
-            "sync with the identity that deleted the znode, close it with an [[acl.rule]], or create it by hand \
+            "sync with the identity that deleted the znode, close it with an [[acl.rule]], or create it by \
+             hand \
              with its ACL"
         }
         LiftBlocker::AclScope => {
@@ -314,7 +316,8 @@ fn of_acls(lift: &LiftBlocker) -> String {
              `doctor` shows"
         }
         LiftBlocker::Admin => {
-            "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule"
+            "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule \
+             or the restore"
         }
         LiftBlocker::Identities => "list all of treekeeper's identities under `self` in [acl.principals]",
         LiftBlocker::OpenAcl => {

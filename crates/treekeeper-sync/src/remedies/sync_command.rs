@@ -10,6 +10,9 @@ use crate::action::{
 use crate::gate::Blocker;
 use crate::operation::Receipt;
 
+/// The end of the consequence of an option that overwrites drift.
+const WITH_A_BACKUP: &str = " (with a backup)";
+
 /// The most conflicts that a command lists.
 pub(super) const CONFLICTS_NAMED_MAX: usize = 50;
 
@@ -88,8 +91,12 @@ impl SyncCommand {
             overrides,
             consequences,
         } = self;
+        let broken_promise = if overrides.no_backup { WITH_A_BACKUP } else { "" };
+        let consequences = consequences
+            .into_iter()
+            .map(|it| it.strip_suffix(broken_promise).unwrap_or(it));
         let step = Step {
-            consequences: consequences.into_iter().map(str::to_owned).collect(),
+            consequences: consequences.map(str::to_owned).collect(),
             ..Step::new(kind, text).of(&commit)
         };
         match deployer {
@@ -125,7 +132,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         Lift::OutsideStages | Lift::Safeguards { .. } | Lift::DaemonSafeguards => {
             vec![Override::OutsideStages]
         }
-        Lift::Backup | Lift::AclStore => vec![Override::NoBackup],
+        Lift::BackupSize | Lift::BackupStore | Lift::AclStore => vec![Override::NoBackup],
         Lift::DeleteBudget(planned) => vec![Override::AllowDelete(*planned)],
         Lift::FirstSync(roots) => roots.iter().cloned().map(Override::TakeOver).collect(),
         Lift::Conflict(paths) | Lift::FirstConflict(paths) => match deployer {
@@ -157,7 +164,7 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
         }
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
         (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
-        (LiftBlocker::Misread, _) => "deploys the file as it is, without waiting for the hosts",
+        (LiftBlocker::Misread, _) => "ignores the finding and does not wait for the hosts",
         (LiftBlocker::Canaries, _) => {
             "continues without a canary (hosts still wait for a known canary until it is back online or \
              drained)"

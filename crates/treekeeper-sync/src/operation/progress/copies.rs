@@ -208,6 +208,7 @@ impl Progress<'_> {
         unsaved.filter(blocks).map(|why| Blocker::NoBackup {
             znodes,
             why: why.to_string(),
+            is_too_large: matches!(why, Unsaved::TooLarge(_)),
         })
     }
 

@@ -5,4 +5,4 @@ pub mod file_error;
 pub mod first_mounts;
 pub mod private_file;
 pub mod source_file;
-pub(super) mod text_file;
+pub mod text_file;

@@ -16,7 +16,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 ///
 /// # Errors
 /// Fails if the input cannot be read, or exceeds the limit.
-pub(crate) fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
+pub fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut chunk = Vec::new();
     // `read_to_end` into `bytes` would double its capacity once more at the limit.
@@ -32,10 +32,11 @@ pub(crate) fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result
 
 /// Returns the error for a file beyond a size limit.
 pub(crate) fn too_large(bytes_max: usize) -> io::Error {
-    io::Error::other(format!(
-        "the file exceeds the size limit of {} MiB",
-        bytes_max >> 20
-    ))
+    let limit = match bytes_max % (1 << 20) {
+        0 => format!("{} MiB", bytes_max >> 20),
+        _ => format!("{bytes_max} bytes"),
+    };
+    io::Error::other(format!("the file exceeds the size limit of {limit}"))
 }
 
 /// Returns the bytes of a configuration file, or of a file that it names.

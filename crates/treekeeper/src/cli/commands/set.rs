@@ -1,13 +1,13 @@
 //! `set`: sets properties of a znode.
 
 use std::fs::File;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::{settable, setting};
 use treekeeper_app::files::file_error::FileError;
+use treekeeper_app::files::text_file::read_at_most;
 use treekeeper_app::inspect::resolve;
 use treekeeper_app::session::on_session;
 use treekeeper_core::outcome::exit::Exit;
@@ -40,7 +40,7 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     if let Some(file) = &options.raw {
-        let data = read(file)?;
+        let data = read(file, settings.rules().layer_limits.node_data_bytes)?;
         let path = block_on(on_session(&connection, async |session| {
             resolve(session, absolute(&options.path)?).await
         }))?;
@@ -57,18 +57,12 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
     change(global, &settings, connection, path, changes, options.flags)
 }
 
-/// Reads the data of a znode.
-fn read(file: &Path) -> Result<Vec<u8>, Problem> {
-    // The limit of a znode is far lower, and the plan refuses data that exceeds it.
-    const BYTES_MAX: u64 = 64 << 20;
-    let mut data = Vec::new();
+/// Reads the data of a znode, up to its limit.
+fn read(file: &Path, bytes_max: usize) -> Result<Vec<u8>, Problem> {
     let read = if file == Path::new("-") {
-        std::io::stdin().lock().take(BYTES_MAX).read_to_end(&mut data)
+        read_at_most(std::io::stdin().lock(), bytes_max)
     } else {
-        File::open(file).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut data))
+        File::open(file).and_then(|file| read_at_most(file, bytes_max))
     };
-    match read {
-        Ok(_) => Ok(data),
-        Err(error) => Err(FileError::reading(file, error).into()),
-    }
+    Ok(read.map_err(|error| FileError::reading(file, error))?)
 }

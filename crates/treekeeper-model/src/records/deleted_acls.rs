@@ -270,7 +270,7 @@ mod tests {
     fn index_names_paths_and_parts_but_no_identity() {
         let znodes = deleted(["/a".to_owned(), "/b".to_owned()].into_iter(), AclOrigin::Manual);
         let update = AclStore::default().update(&znodes).unwrap();
-        insta::assert_snapshot!(String::from_utf8_lossy(&update.index), @"");
+        insta::assert_snapshot!(String::from_utf8_lossy(&update.index), @r#"{"schema":1,"znodes":[{"path":"/a","origin":"manual","part":"0000000001-00000-127"},{"path":"/b","origin":"manual","part":"0000000001-00000-127"}]}"#);
 
         let store = applied(&AclStore::default(), &update);
         assert!(store.update(&znodes).is_none());

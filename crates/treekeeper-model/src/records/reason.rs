@@ -7,7 +7,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::abridged;
-use crate::secrets::masked_text;
 
 /// The maximum number of characters in a reason.
 const CHARACTERS_MAX: usize = 1_000;
@@ -19,10 +18,9 @@ const CHARACTERS_MAX: usize = 1_000;
 pub struct Reason(String);
 
 impl Reason {
-    /// Returns a person's or a program's text as it may be stored and shown.
-    pub fn new(text: &str) -> Reason {
-        // A secret that is cut might no longer be recognized.
-        Reason(masked_text(text)).shortened(CHARACTERS_MAX)
+    /// Returns the reason for a text whose secrets are masked already.
+    pub(crate) fn of_masked(text: String) -> Reason {
+        Reason(text).shortened(CHARACTERS_MAX)
     }
 
     /// Returns the reason with at most this many characters, which must be at least 20.
@@ -36,7 +34,7 @@ impl Reason {
 
 impl<'de> Deserialize<'de> for Reason {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error> {
-        Ok(Reason(String::deserialize(deserializer)?).shortened(CHARACTERS_MAX))
+        Ok(Reason::of_masked(String::deserialize(deserializer)?))
     }
 }
 

@@ -37,7 +37,7 @@ pub use siblings::{can_mark_siblings, is_one_of, secret_argument_indexes, secret
 pub use uncommittable::{is_secret_znode, secret_values};
 
 use self::credentials::is_credential;
-use crate::{NodeData, Value, ZnodePath, decode};
+use crate::{NodeData, Reason, Value, ZnodePath, decode};
 
 /// Shown in place of a secret.
 pub const MASK: &str = "•••";
@@ -191,6 +191,14 @@ pub fn apart(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
 /// Returns a person's free text, such as a reason, as it may be stored and shown.
 pub fn masked_text(text: &str) -> String {
     SecretNames::built_in().mask(text).into_owned()
+}
+
+impl Reason {
+    /// Returns a person's or a program's text as it may be stored and shown.
+    pub fn new(text: &str) -> Reason {
+        // Mask first: a secret that is cut might no longer be recognized.
+        Reason::of_masked(masked_text(text))
+    }
 }
 
 impl SecretNames {

@@ -14,22 +14,6 @@ use super::judge::AclVerdict;
 use super::{AclCheck, AclFault, AclPlan, AclSelection, FoundAcl, LiveAcl};
 use crate::plan::Change;
 
-/// The inputs that only the ACLs of new znodes depend on.
-pub struct Creation<'a> {
-    /// The ACLs of deleted znodes.
-    pub remembered: &'a BTreeMap<ZnodePath, DeletedAcl>,
-    /// The znodes that get their ACLs from the backup that is being restored.
-    pub restored: &'a BTreeSet<&'a ZnodePath>,
-    /// The identities whose digests can replace masked ones.
-    pub known: &'a [Identity],
-    /// The identities that stand for this session in an ACL; none if it is anonymous.
-    pub ours: &'a [Identity],
-    /// Whether this is a rollback or a restore, which an incomplete ACL must not refuse.
-    pub is_recovery: bool,
-    /// Whether the plan is only shown, maybe to a client that is no syncer.
-    pub is_preview: bool,
-}
-
 /// The source of a new znode's ACL.
 enum Source {
     /// Its earlier ACL; `None` if that cannot be read.

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::deleted_acls::DeletedAcl;
 use treekeeper_model::secrets::{Neighbors, SecretNames, has_secrets};
 use treekeeper_model::{DesiredTree, NAMED_MAX, Plaintext, SecretPaths, ZnodePath, listed, printable};
 
-use super::{AclChange, AclFault, AclPlan, Creation, FoundAcl, LiveAcl, Target};
+use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
 use crate::plan::{Change, DriftFingerprint, Plan};
 
 /// The ACL differences that a plan applies, besides those of the znodes whose data it changes.
@@ -44,6 +45,22 @@ pub struct AclCheck<'a> {
     pub creation: Creation<'a>,
 }
 
+/// The inputs that only the ACLs of new znodes depend on.
+pub struct Creation<'a> {
+    /// The ACLs of deleted znodes.
+    pub remembered: &'a BTreeMap<ZnodePath, DeletedAcl>,
+    /// The znodes that get their ACLs from the backup that is being restored.
+    pub restored: &'a BTreeSet<&'a ZnodePath>,
+    /// The identities whose digests can replace masked ones.
+    pub known: &'a [Identity],
+    /// The identities that stand for this session in an ACL; none if it is anonymous.
+    pub ours: &'a [Identity],
+    /// Whether this is a rollback or a restore, which an incomplete ACL must not refuse.
+    pub is_recovery: bool,
+    /// Whether the plan is only shown, maybe to a client that is no syncer.
+    pub is_preview: bool,
+}
+
 /// The result of an [`AclCheck`].
 #[derive(Default)]
 pub struct AclVerdict {
@@ -67,14 +84,16 @@ impl AclVerdict {
         let mut warnings = Vec::new();
         if !self.substituted.is_empty() {
             warnings.push(format!(
-                "the ACL of {} has treekeeper's identity in place of entries that treekeeper cannot write; add \
+                "the ACL of {} has treekeeper's identity in place of entries that treekeeper cannot write; \
+                 add \
                  those entries again with `setAcl`",
                 named(&self.substituted)
             ));
         }
         if !self.skipped.is_empty() {
             warnings.push(format!(
-                "skipping {}: the ACL has entries that treekeeper cannot write, and treekeeper has no identity to \
+                "skipping {}: the ACL has entries that treekeeper cannot write, and treekeeper has no \
+                 identity to \
                  put in their place; create the znode by hand with its ACL",
                 named(&Vec::from_iter(self.skipped.iter().cloned()))
             ));

@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-pub use creation::{Creation, creates_solr_security};
+pub use creation::creates_solr_security;
 pub use fault::AclFault;
-pub use judge::{AclCheck, AclSelection, AclVerdict};
+pub use judge::{AclCheck, AclSelection, AclVerdict, Creation};
 pub use memory::AclMemory;
 pub use reach::{AclMatcher, Target};
 

@@ -100,7 +100,7 @@ fn unknown_code_is_a_usage_error_with_suggestions() {
 #[test]
 fn explain_lists_the_blockers_for_an_exit_code() {
     let treekeeper = Treekeeper::offline();
-    assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @"
+    assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @r"
     exit code 3: blocked by policy
 
     TK1003  history           the deployed commit is not an ancestor of the new one (exit code 3)
@@ -116,11 +116,11 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1016  other-hosts       the cluster uses a different hosts znode (exit code 3)
     TK1017  other-cluster     the plan modifies another cluster's state (exit code 3)
     TK1019  drift             the sync would overwrite drift (exit code 3)
-    TK1020  no-backup         the daemon cannot create a backup (exit code 3)
+    TK1020  no-backup         a backup cannot be created (exit code 3)
     TK1021  before-sync       a before_sync command rejected the plan (exit code 3)
     TK1022  acl-rule          an ACL rule exceeds the machine configuration's limits (exit code 3)
     TK1023  acl-lockout       an ACL denies or would deny treekeeper access (exit code 3)
-    TK1024  world-readable    anyone could read decrypted data (exit code 3)
+    TK1024  world-readable    anyone could read decrypted data or a secret (exit code 3)
     TK1025  failed-commit     the commit failed in this cluster before (exit code 3)
     TK1026  promotion         a stage or a recorded safeguard holds this commit (exit code 3)
     TK1028  conflict          the sync would undo another client's write (exit code 3)

@@ -6,7 +6,7 @@ use crate::support::treekeeper::Treekeeper;
 
 #[test]
 fn explain_without_arguments_lists_all_codes() {
-    assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @"
+    assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @r"
     TK0101  unrecognized-line        a line is not a node, property, link or comment
     TK0102  bad-link                 a link has no name, no target or too many words
     TK0103  indent                   the indentation does not match any earlier line
@@ -87,11 +87,11 @@ fn explain_without_arguments_lists_all_codes() {
     TK1017  other-cluster            the plan modifies another cluster's state (exit code 3)
     TK1018  missing-hosts            required hosts are missing (exit code 4)
     TK1019  drift                    the sync would overwrite drift (exit code 3)
-    TK1020  no-backup                the daemon cannot create a backup (exit code 3)
+    TK1020  no-backup                a backup cannot be created (exit code 3)
     TK1021  before-sync              a before_sync command rejected the plan (exit code 3)
     TK1022  acl-rule                 an ACL rule exceeds the machine configuration's limits (exit code 3)
     TK1023  acl-lockout              an ACL denies or would deny treekeeper access (exit code 3)
-    TK1024  world-readable           anyone could read decrypted data (exit code 3)
+    TK1024  world-readable           anyone could read decrypted data or a secret (exit code 3)
     TK1025  failed-commit            the commit failed in this cluster before (exit code 3)
     TK1026  promotion                a stage or a recorded safeguard holds this commit (exit code 3)
     TK1027  deployment-failed        a reload, a health check or a host failed (exit code 9)

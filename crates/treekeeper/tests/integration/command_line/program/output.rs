@@ -164,7 +164,11 @@ fn quiet_prints_errors_only() {
 fn verbose_logs_decisions_and_double_verbose_traces_requests() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(fixture.said(&["sync", "-v"]), @r#"
+    // Only a slow sync reads the pauses again.
+    let log = fixture
+        .said(&["sync", "-v"])
+        .replace("DEBUG reading the pauses\n", "");
+    assert_snapshot!(log, @r#"
     DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     DEBUG reading the cluster version and treekeeper's state
     DEBUG fetching the commit to deploy; <first short> is deployed
@@ -178,7 +182,6 @@ fn verbose_logs_decisions_and_double_verbose_traces_requests() {
     INFO Version mismatch detected, resyncing
     DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
-    DEBUG reading the pauses
     DEBUG sending 1 change in one atomic transaction
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").

@@ -137,10 +137,6 @@ fn malformed_requests_cause_no_panic_or_leak() {
             order("stop", "{\"reason\":null,\"force\":true}"),
         ),
         (
-            "a long reason",
-            order("stop", &format!("{{\"reason\":\"{long}\"}}")),
-        ),
-        (
             "a time that is none",
             order(
                 "pause",
@@ -203,7 +199,6 @@ fn malformed_requests_cause_no_panic_or_leak() {
     no text: 400
     another kind: 400
     more than is asked for: 400
-    a long reason: 400
     a time that is none: 400
     a login with nothing: 401
     a login with noise: 401

@@ -80,22 +80,23 @@ impl MisreadKind {
 
     /// Returns the right spelling of the part, or of an example if the part must not be quoted.
     pub fn cure(self, part: Option<&str>) -> String {
+        let write = if part.is_some() { "write" } else { "write it like" };
         match self {
             MisreadKind::Arithmetic => format!(
-                "write '{}' with quotes; for arithmetic, put spaces around the operators",
+                "{write} '{}' with quotes; for arithmetic, put spaces around the operators",
                 part.unwrap_or("2026-01-02")
             ),
             MisreadKind::GroupedNumber => {
                 let part = part.unwrap_or("1,000");
                 let sign = if has_thousands(part) { "" } else { "." };
                 format!(
-                    "write {}; for a list, put a space after each comma",
+                    "{write} {}; for a list, put a space after each comma",
                     part.replace(',', sign)
                 )
             }
             MisreadKind::UnicodeEscape => {
                 let escape = part.unwrap_or("\\u00e9");
-                format!("write u'{escape}' or the character itself; to keep the backslash, write \\{escape}")
+                format!("{write} u'{escape}' or as the character; to keep the backslash, {write} \\{escape}")
             }
             MisreadKind::SlashEscape => "write / alone; to keep the backslash, write \\\\/".to_owned(),
         }

@@ -187,7 +187,8 @@ impl Finding {
     pub(super) fn help(&self) -> Option<&'static str> {
         match self.code {
             Code::UNPARSABLE => Some(
-                "correct the file; if the application reads it as it is, set `content_warnings = false` in the \
+                "correct the file; if the application reads it as it is, set `content_warnings = false` in \
+                 the \
                  [[mount]]",
             ),
             Code::CIPHERTEXT => Some(

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::acl::{ALL, Acl, CREATE, Identity, READ};
+use treekeeper_model::acl::{ALL, Acl, CREATE, READ};
 use treekeeper_model::deleted_acls::{AclOrigin, DeletedAcl};
 use treekeeper_model::{ZnodePath, json_object};
 

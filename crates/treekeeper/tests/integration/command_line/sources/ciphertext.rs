@@ -82,7 +82,7 @@ fn ciphertext_and_merge_conflict_warnings_can_be_disabled_per_mount() {
             .treekeeper
             .run_in(&fixture.repository.path(), &["validate"])
             .expect(0);
-        first_lines(&(validated.stderr + &fixture.said(&["sync"])))
+        first_lines(&(validated.stderr + &fixture.said(&["sync", "--force"])))
     };
     assert_snapshot!(commit(&Fixture::new(), &settings), @"
     warning[TK0583]: /keys/a is encrypted with sops, but no [[encrypted]] rule matches its file

@@ -15,6 +15,7 @@ pub(super) mod history;
 mod large_files;
 pub(super) mod layers;
 pub(super) mod leaves;
+mod misread;
 pub(super) mod mounts;
 mod moves;
 mod schema_limits;

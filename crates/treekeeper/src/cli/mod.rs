@@ -27,7 +27,6 @@ mod init_commands;
 mod init_report;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod interrupt;
-mod letters;
 mod log;
 mod log_format;
 mod output;

@@ -17,9 +17,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::fold::{self, FoldedSentences};
 use super::global::Global;
-use super::stdout::{
-    print_bytes, print_data_with, print_folded, print_json, print_reply, print_text, print_with,
-};
+use super::stdout::{print_bytes, print_folded, print_json, print_reply, print_text, print_with};
 use super::{hints, say, signals};
 
 /// How `plan`, `diff` and dry runs show a plan.
@@ -86,7 +84,7 @@ pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
             })
         }
         // These contain znode data, so they are printed verbatim.
-        (Answer::Plan(..) | Answer::Deployment(..) | Answer::Blame(_), _) => print_data_with(write),
+        (Answer::Plan(..) | Answer::Deployment(..) | Answer::Blame(_), _) => print_with(write),
         _ => {
             let mut text = String::new();
             // Writing to a string cannot fail.
@@ -197,7 +195,7 @@ pub fn print_performed(
 pub fn print_receipt(global: &Global, receipt: Receipt, command: Command) -> Result<(), Problem> {
     let plan = MaskedPlan::new(receipt, PlanKind::Run(command), random_key());
     if global.json {
-        return print_data_with(|mut out| plan.write_json(&mut out, usize::MAX));
+        return print_with(|mut out| plan.write_json(&mut out, usize::MAX));
     }
     print_with(|mut out| plan.write_text(&mut out, Style::Ansi, false))
 }

@@ -15,14 +15,14 @@ use treekeeper_sync::operation::Event;
 use treekeeper_sync::remedies::{Command, sentences};
 
 use super::terminal::{DIM, RED, YELLOW};
-use super::{fold, hints, letters, log_format};
+use super::{fold, hints, log_format};
 
 /// Whether human-readable lines begin with a timestamp; `--log-format` lines always have one.
 static HAS_TIMESTAMPS: AtomicBool = AtomicBool::new(false);
 
 /// Writes a line to standard error; ignores a closed pipe.
 fn write(line: &str) {
-    let mut line = letters::fit(line).into_owned();
+    let mut line = line.to_owned();
     if HAS_TIMESTAMPS.load(Ordering::Relaxed) {
         let time = log_format::time(Timestamp::now()) + &log_format::cluster_label();
         line = format!("{time} {}", line.replace('\n', &format!("\n{time} ")));

@@ -1,6 +1,5 @@
 //! Standard output: data unchanged, text for people with optional colours, JSON for programs.
 
-use std::borrow::Cow;
 use std::io::Write;
 
 use anstream::adapter::StripStr;
@@ -9,7 +8,7 @@ use treekeeper_app::Problem;
 use treekeeper_core::report::Line;
 use treekeeper_model::printable_json;
 
-use super::{fold, hints, letters};
+use super::{fold, hints};
 
 /// Prints data.
 ///
@@ -69,35 +68,17 @@ pub fn print_reply(reply: &impl Serialize, lines: &[Line]) -> Result<(), Problem
     print_json(&value)
 }
 
-/// Streams text for people, with colours only where they are wanted.
+/// Streams text, with colours only where they are wanted.
 ///
 /// # Errors
 /// See [`print_bytes`].
 pub fn print_with(write: impl FnOnce(&mut dyn std::fmt::Write) -> std::fmt::Result) -> Result<(), Problem> {
-    stream(letters::fit, write)
-}
-
-/// Streams data.
-///
-/// # Errors
-/// See [`print_bytes`].
-pub fn print_data_with(
-    write: impl FnOnce(&mut dyn std::fmt::Write) -> std::fmt::Result,
-) -> Result<(), Problem> {
-    stream(|text| Cow::Borrowed(text), write)
-}
-
-fn stream(
-    fit: fn(&str) -> Cow<'_, str>,
-    write: impl FnOnce(&mut dyn std::fmt::Write) -> std::fmt::Result,
-) -> Result<(), Problem> {
     let stdout = std::io::stdout().lock();
     let is_plain = anstream::AutoStream::choice(&stdout) == anstream::ColorChoice::Never;
     let mut adapter = Adapter {
         // Buffered after the colours are stripped, because stripping yields small chunks.
         out: std::io::BufWriter::with_capacity(64 << 10, stdout),
         strip: is_plain.then(StripStr::new),
-        fit,
         error: None,
     };
     let formatted = write(&mut adapter);
@@ -128,18 +109,16 @@ struct Adapter<W> {
     out: W,
     /// Strips colours, if they are not wanted.
     strip: Option<StripStr>,
-    fit: fn(&str) -> Cow<'_, str>,
     error: Option<std::io::Error>,
 }
 
 impl<W: Write> std::fmt::Write for Adapter<W> {
     fn write_str(&mut self, text: &str) -> std::fmt::Result {
-        let text = (self.fit)(text);
         let out = &mut self.out;
         let written = match &mut self.strip {
             None => out.write_all(text.as_bytes()),
             Some(strip) => strip
-                .strip_next(&text)
+                .strip_next(text)
                 .try_for_each(|chunk| out.write_all(chunk.as_bytes())),
         };
         written.map_err(|error| {

@@ -56,6 +56,8 @@ pub enum NoContent {
     Absent(ZnodePath),
     #[error("{0} is more than {DEPTH_MAX} levels deep")]
     TooDeep(ZnodePath),
+    #[error("a property link of {0} leads to a value that is not UTF-8")]
+    NotUtf8(ZnodePath),
 }
 
 /// A property link: the znode that has it, and the property's own name.
@@ -97,7 +99,7 @@ impl Subtree {
     /// Returns the subtree at `from`.
     ///
     /// # Errors
-    /// Fails if the znode does not exist, or the subtree is too deep.
+    /// Fails if the znode does not exist, the subtree is too deep, or a linked value is not text.
     pub fn of(tree: &LiveTree, from: &ZnodePath, linked: &Linked) -> Result<Subtree, NoContent> {
         let start = tree.find(from).filter(|id| !tree.content(*id).is_unread());
         let mut waiting = vec![(start.ok_or_else(|| NoContent::Absent(from.clone()))?, 0)];
@@ -114,16 +116,19 @@ impl Subtree {
             let links = links
                 .take_while(|((at, _), _)| *at == path)
                 .map(|((_, name), value)| {
+                    if matches!(value, Value::Bytes(bytes) if std::str::from_utf8(bytes).is_err()) {
+                        return Err(NoContent::NotUtf8(path.clone()));
+                    }
                     let mut json = Vec::new();
                     write_json(value, &mut json);
-                    (name.clone(), String::from_utf8_lossy(&json).into_owned())
+                    Ok((name.clone(), String::from_utf8_lossy(&json).into_owned()))
                 });
             znodes.push(Znode {
                 depth,
                 name: tree.name(id).to_owned(),
                 data: String::from_utf8(tree.content(id).data.to_vec())
                     .map_or_else(|error| Data::Bytes(error.into_bytes()), Data::Text),
-                links: links.collect(),
+                links: links.collect::<Result<_, _>>()?,
             });
 
             let is_lasting = |child: &NodeId| tree.content(*child).ephemeral_owner.is_none();
@@ -171,6 +176,11 @@ fn content<'a>(znode: &Znode, rest: &mut Peekable<impl Iterator<Item = &'a Znode
 
     // Links are left out, and the values that the property links lead to take their place.
     for (key, value) in properties.into_entries() {
+        // A name with half of a surrogate pair cannot be rendered, so its bytes become a value that cannot either.
+        let value = match key.as_str() {
+            Some(_) => value,
+            None => Value::Bytes(key.as_bytes().into()),
+        };
         let key = key.to_str_lossy().into_owned();
         if key.ends_with(SYMBOLIC) || key.ends_with(PROPERTY) {
             found.document = None;

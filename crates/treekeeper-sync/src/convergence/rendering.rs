@@ -37,6 +37,9 @@ pub enum RenderError {
     /// No program can read it from an environment.
     #[error("the value of {0} contains a NUL byte")]
     Nul(String),
+    /// Only a file that is a copy of one znode can hold other bytes than text.
+    #[error("the value of {0:?} is not UTF-8")]
+    NotUtf8(String),
     /// The message of the template engine; it holds no values.
     #[error("{0}")]
     Template(String),
@@ -49,6 +52,7 @@ impl RenderError {
             RenderError::Twice(_) => "two values have the same name",
             RenderError::Number(_) => "a value cannot be represented as a JSON number",
             RenderError::Nul(_) => "a value contains a NUL byte",
+            RenderError::NotUtf8(_) => "a value is not UTF-8",
             RenderError::Template(message) => message,
         }
     }
@@ -98,6 +102,9 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
         if !is_json(value) {
             return Err(RenderError::Number(name.clone()));
         }
+        if let Value::Bytes(bytes) = value {
+            utf8(name, bytes)?;
+        }
         begin(name, out);
         write_json(value, out);
     }
@@ -105,7 +112,7 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
     for (name, child) in &content.children {
         begin(name, out);
         match &child.text {
-            Some(text) => write_json(&Value::String(String::from_utf8_lossy(text).as_ref().into()), out),
+            Some(text) => write_json(&Value::String(utf8(name, text)?.into()), out),
             None => object(child, level + 1, out)?,
         }
     }
@@ -116,6 +123,11 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
     }
     out.push(b'}');
     Ok(())
+}
+
+/// Returns the bytes of the value `name` as text.
+fn utf8<'a>(name: &str, bytes: &'a [u8]) -> Result<&'a str, RenderError> {
+    std::str::from_utf8(bytes).map_err(|_| RenderError::NotUtf8(name.to_owned()))
 }
 
 fn is_json(value: &Value) -> bool {

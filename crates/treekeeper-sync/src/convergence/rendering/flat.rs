@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::{Value, write_json};
 
-use super::{Content, RenderError};
+use super::{Content, RenderError, utf8};
 
 /// Returns the subtree as Java's `Properties` read it, in ASCII.
 pub(super) fn properties(content: &Content) -> Result<Vec<u8>, RenderError> {
@@ -90,17 +90,20 @@ fn lines(
         let below = |name| [&names[..], &[name]].concat();
         let values = match &content.text {
             // A leaf with plain text is one line, named by its path. The top znode has no path to name it by.
-            Some(own) if !names.is_empty() => vec![(key(&names), String::from_utf8_lossy(own))],
+            Some(own) if !names.is_empty() => vec![(key(&names), Cow::Borrowed(&own[..]))],
             _ => {
                 let properties = content.properties.iter();
                 properties
-                    .map(|(name, value)| (key(&below(name.as_str())), text(value)))
+                    .map(|(name, value)| (key(&below(name.as_str())), bytes(value)))
                     .collect()
             }
         };
 
         for (key, value) in values {
-            if lines.insert(key.clone(), value.into_owned()).is_some() {
+            if lines
+                .insert(key.clone(), utf8(&key, &value)?.to_owned())
+                .is_some()
+            {
                 return Err(RenderError::Twice(key));
             }
         }
@@ -115,16 +118,16 @@ fn lines(
     Ok(lines)
 }
 
-/// Returns a value as text: lists and objects are JSON, None is empty.
-fn text(value: &Value) -> Cow<'_, str> {
+/// Returns the bytes of a value's text: lists and objects are JSON, None is empty.
+fn bytes(value: &Value) -> Cow<'_, [u8]> {
     match value {
-        Value::Null => Cow::Borrowed(""),
-        Value::String(text) => text.to_str_lossy(),
-        Value::Bytes(bytes) => String::from_utf8_lossy(bytes),
+        Value::Null => Cow::Borrowed(b""),
+        Value::String(text) => Cow::Borrowed(text.as_bytes()),
+        Value::Bytes(bytes) => Cow::Borrowed(bytes),
         value => {
             let mut json = Vec::new();
             write_json(value, &mut json);
-            Cow::Owned(String::from_utf8_lossy(&json).into_owned())
+            Cow::Owned(json)
         }
     }
 }

@@ -35,8 +35,19 @@ impl Template {
     }
 
     pub(super) fn render(&self, content: &Content) -> Result<String, RenderError> {
-        let rendered = environment().render_named_str(&self.name, &self.text, node(content));
-        rendered.map_err(|error| unfit(&error))
+        let render = |context: &Shown| {
+            let rendered = environment().render_named_str(&self.name, &self.text, context);
+            rendered.map_err(|error| unfit(&error))
+        };
+
+        // Invalid bytes, as in a keystore among the children, matter only if the file depends on what replaces them.
+        let [context, other] = ["\u{fffd}", "?"].map(|replacement| node(content, replacement));
+        let rendered = render(&context)?;
+        if context != other && rendered != render(&other)? {
+            let message = format!("{}: the template uses a value that is not UTF-8", self.name);
+            return Err(RenderError::Template(message));
+        }
+        Ok(rendered)
     }
 }
 
@@ -109,14 +120,14 @@ fn environment() -> Environment<'static> {
 }
 
 /// Returns a znode as a template sees it: its properties, `node` with all of them by key, and `children` by name.
-fn node(content: &Content) -> Shown {
+fn node(content: &Content, replacement: &str) -> Shown {
     let properties = content.properties.iter();
     let mut all: BTreeMap<String, Shown> = properties
-        .map(|(key, value)| (key.clone(), shown(value)))
+        .map(|(key, value)| (key.clone(), shown(value, replacement)))
         .collect();
     let children = content.children.iter();
     let children: BTreeMap<String, Shown> = children
-        .map(|(name, child)| (name.clone(), node(child)))
+        .map(|(name, child)| (name.clone(), node(child, replacement)))
         .collect();
     let by_key = Shown::from(all.clone());
     all.insert("node".to_owned(), by_key);
@@ -124,7 +135,7 @@ fn node(content: &Content) -> Shown {
     Shown::from(all)
 }
 
-fn shown(value: &Value) -> Shown {
+fn shown(value: &Value, replacement: &str) -> Shown {
     match value {
         Value::Null => Shown::from(()),
         Value::Bool(value) => Shown::from(*value),
@@ -134,17 +145,29 @@ fn shown(value: &Value) -> Shown {
             Err(_) => Shown::from(digits.to_string()),
         },
         Value::Float(number) => Shown::from(*number),
-        Value::String(text) => Shown::from(text.to_str_lossy().into_owned()),
-        Value::Bytes(bytes) => Shown::from(String::from_utf8_lossy(bytes).into_owned()),
-        Value::Array(items) => items.iter().map(shown).collect(),
+        Value::String(text) => Shown::from(replaced(text.as_bytes(), replacement)),
+        Value::Bytes(bytes) => Shown::from(replaced(bytes, replacement)),
+        Value::Array(items) => items.iter().map(|item| shown(item, replacement)).collect(),
         Value::Object(entries) => {
             let entries = entries.iter();
             let entries: BTreeMap<String, Shown> = entries
-                .map(|(key, value)| (key.to_str_lossy().into_owned(), shown(value)))
+                .map(|(key, value)| (replaced(key.as_bytes(), replacement), shown(value, replacement)))
                 .collect();
             Shown::from(entries)
         }
     }
+}
+
+/// Returns bytes as text, with `replacement` in place of each invalid sequence.
+fn replaced(bytes: &[u8], replacement: &str) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text += chunk.valid();
+        if !chunk.invalid().is_empty() {
+            text += replacement;
+        }
+    }
+    text
 }
 
 /// Converts a template error, omitting any detail that may contain a value.

@@ -6,10 +6,12 @@ use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode}
 use super::*;
 use crate::convergence::content::{Subtree, linked, property_links};
 
-/// Returns a tree of znodes, each a path and its data; those of sessions begin with `~`.
+/// Returns a tree of znodes, each a path and its data; those of sessions begin with `~`, and `¿` is an invalid byte.
 fn tree(nodes: &[(&str, &str)]) -> LiveTree {
     let node = |data: &str, ephemeral_owner| LiveNode {
-        data: data.as_bytes().into(),
+        data: Vec::from_iter(data.split('¿').map(str::as_bytes))
+            .join(&0xff)
+            .into(),
         version: DataVersion(0),
         ephemeral_owner,
         ..LiveNode::unread()
@@ -239,4 +241,55 @@ fn unknown_template_filters_and_functions_are_rejected_at_parse_time() {
     }
     let known = "{% for x in range(2) %}{{ loop.cycle(1, 2) }}{{ x.split(',')|join is defined }}{{ x.keys() }}{% endfor %}";
     Template::parse("t", known).unwrap();
+}
+
+#[test]
+fn values_that_are_not_utf8_are_never_rendered_as_replacement_characters() {
+    let template = |text| Format::Template(Template::parse("t", text).unwrap());
+    let leaf = [
+        ("/shop", r#"{"port":80,"sign":"\ufffd"}"#),
+        ("/shop/city", "K¿ln"),
+    ];
+    let formats = [
+        Format::Natural,
+        Format::Json,
+        Format::Properties,
+        Format::Env,
+        template("{{ children }}"),
+    ];
+    insta::assert_snapshot!(formats.each_ref().map(|format| rendered(&leaf, format)).join("\n"), @r#"
+    error: the value of "city" is not UTF-8
+    error: the value of "city" is not UTF-8
+    error: the value of "city" is not UTF-8
+    error: the value of "CITY" is not UTF-8
+    error: t: the template uses a value that is not UTF-8
+    "#);
+    for data in ["K¿ln", r#"{"\ud800":1}"#] {
+        let parent = [("/shop", "{}"), ("/shop/city", data), ("/shop/city/a", "1")];
+        for format in &formats {
+            assert!(
+                rendered(&parent, format).ends_with("is not UTF-8"),
+                "{data} {format:?}"
+            );
+        }
+    }
+    assert!(rendered(&[("/shop", r#"{"a":"\ud800"}"#)], &Format::Env).ends_with("is not UTF-8"));
+
+    // Bytes that a template does not use, and a copy of one znode, need not be text.
+    assert_eq!(rendered(&leaf, &template("{{ port }} {{ sign }}")), "80 \u{fffd}");
+    assert_eq!(
+        render(&content(&[("/shop", "K¿ln")]), &Format::Natural).unwrap(),
+        b"K\xffln"
+    );
+}
+
+#[test]
+fn property_link_to_bytes_that_are_not_utf8_has_no_content() {
+    let from = ZnodePath::parse("/shop").unwrap();
+    let linked = [(
+        (from.clone(), "city".to_owned()),
+        Value::Bytes(b"K\xffln"[..].into()),
+    )];
+    let error = Subtree::of(&tree(&[("/shop", "{}")]), &from, &linked.into()).unwrap_err();
+    insta::assert_snapshot!(error, @"a property link of /shop leads to a value that is not UTF-8");
 }

@@ -9,7 +9,7 @@ use treekeeper_model::remedy::Fix;
 use super::catalogue::keys;
 use super::keys::{Config, SecretPlace};
 use super::overrides::{Environment, Overrides};
-use super::secret_mode::warn_of_readers;
+use super::secret_mode::{warn_of_readers, warn_once};
 use super::{Layer, Source, environment, fault};
 use crate::files::file_error::FileError;
 use crate::files::text_file::read_clean;
@@ -30,6 +30,35 @@ impl SecretPlace {
     /// Fails if the file or variable is missing. The message never contains the secret, even if it was written in place
     /// of a name.
     pub fn read(&self, key: &str) -> Result<String, Problem> {
+        let secret = self.read_line(key)?;
+        // A password may have blanks, so they are kept; at its ends they are invisible, and give another identity.
+        if secret.trim() != secret {
+            let place = match self {
+                SecretPlace::File(path) => printable(&path.to_string_lossy()).into_owned(),
+                SecretPlace::Env(_) => format!("the environment variable for {key}"),
+            };
+            let side = if secret.trim_end() == secret {
+                "begins"
+            } else {
+                "ends"
+            };
+            warn_once(format!(
+                "{place} {side} with a blank, which counts as part of the secret: \
+                 remove it if the secret has none"
+            ));
+        }
+        Ok(secret)
+    }
+
+    /// Reads a bearer token, which never has blanks at its ends.
+    ///
+    /// # Errors
+    /// See [`SecretPlace::read`].
+    pub fn read_token(&self, key: &str) -> Result<String, Problem> {
+        Ok(self.read_line(key)?.trim().to_owned())
+    }
+
+    fn read_line(&self, key: &str) -> Result<String, Problem> {
         let text = match self {
             SecretPlace::File(path) => {
                 let text = read_clean(path).map_err(|error| {

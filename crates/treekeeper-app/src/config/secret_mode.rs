@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Mutex;
 
 use rustix::process::{getegid, geteuid};
@@ -43,15 +43,6 @@ pub(super) fn warn_of_readers(path: &Path) {
         return;
     };
 
-    // A command can read one file several times.
-    static REPORTED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-    if REPORTED
-        .lock()
-        .is_ok_and(|mut reported| !reported.insert(path.to_owned()))
-    {
-        return;
-    }
-
     let may_change = [ROOT, owner.user].contains(&geteuid().as_raw());
     let needs_sudo = !may_change || std::env::var_os("SUDO_USER").is_some();
     let sudo = if needs_sudo { "sudo " } else { "" };
@@ -67,7 +58,21 @@ pub(super) fn warn_of_readers(path: &Path) {
             format!("{sudo}chgrp {group} {word} && {sudo}chmod 640 {word}")
         }
     };
-    tracing::warn!(target: NOTE, "{path} contains a secret and is readable by other users: run `{command}`");
+    warn_once(format!(
+        "{path} contains a secret and is readable by other users: run `{command}`"
+    ));
+}
+
+/// Prints a warning about a secret, unless this process has printed it: a command can read one secret several times.
+pub(super) fn warn_once(message: String) {
+    static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if REPORTED
+        .lock()
+        .is_ok_and(|mut reported| !reported.insert(message.clone()))
+    {
+        return;
+    }
+    tracing::warn!(target: NOTE, "{message}");
 }
 
 /// Returns the identity that must keep its access: this process's, or for root that of the packaged daemon.

@@ -223,7 +223,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
         return Err(wrong("has an invalid repository: expected owner/name"));
     }
 
-    let token = token.read("token in [commit_status]")?.trim().to_owned();
+    let token = token.read_token("token in [commit_status]")?;
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(wrong("has a token that is empty or contains whitespace"));
     }

@@ -81,7 +81,7 @@ fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
             }
             Some(format!("Basic {}", STANDARD.encode(pair)))
         }
-        (None, Some(place)) => Some(format!("Bearer {}", place.read("token in [solr]")?.trim())),
+        (None, Some(place)) => Some(format!("Bearer {}", place.read_token("token in [solr]")?)),
         (None, None) => None,
     };
 

@@ -82,7 +82,7 @@ impl ServerArgs {
     /// Returns a client for the daemon at `url`, and adds its options to the commands in hints.
     fn at(&self, url: &str, global: &Global) -> Result<Daemon, Problem> {
         let token = match &self.token_file {
-            Some(file) => Some(SecretPlace::File(file.clone()).read("--token-file")?),
+            Some(file) => Some(SecretPlace::File(file.clone()).read_token("--token-file")?),
             None => std::env::var(TOKEN).ok().filter(|token| !token.is_empty()),
         };
         let remote = DaemonClient::new(RemoteOptions {

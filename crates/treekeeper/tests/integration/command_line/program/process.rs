@@ -46,6 +46,22 @@ fn core_dumps_are_disabled() {
 }
 
 #[test]
+fn secret_file_that_ends_in_a_blank_is_reported() {
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let warnings = |text: &str| {
+        let digest = fixture.treekeeper.file("digest", text);
+        fs::set_permissions(&digest, fs::Permissions::from_mode(0o600)).expect("its own file");
+        fixture.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
+        let said = fixture
+            .said(&["get", "/a"])
+            .replace(&fixture.treekeeper.home().display().to_string(), "HOME");
+        String::from_iter(said.lines().filter(|line| line.starts_with("warning")))
+    };
+    assert_snapshot!(warnings("ann:hunter2 \r\n"), @"warning: HOME/digest ends with a blank, which counts as part of the secret: remove it if the secret has none");
+    assert_eq!(warnings("ann:hunter 2\r\n\n"), "");
+}
+
+#[test]
 fn exports_are_private_and_world_readable_secret_files_are_reported() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  password = 'hunter2'\n")]);
     let export = fixture.treekeeper.home().join("a.zk");

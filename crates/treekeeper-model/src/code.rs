@@ -39,10 +39,10 @@ impl Code {
 
     /// Returns whether the code is only a warning: the tree files are valid.
     pub fn is_warning(self) -> bool {
-        self.0.starts_with(WARNINGS) || self.0.starts_with(MOUNT_WARNINGS) || self.is_misreading()
+        self.0.starts_with(WARNINGS) || self.0.starts_with(MOUNT_WARNINGS)
     }
 
-    /// Returns whether a finding with this warning's code makes a file wrong, and so blocks the commit that introduces it.
+    /// Returns whether a finding with this code makes a file wrong, and so blocks the commit that introduces it.
     pub fn is_misreading(self) -> bool {
         [
             Code::COMPUTED_TEXT,
@@ -54,7 +54,9 @@ impl Code {
             Code::CONFLICT_IN_DATA,
             Code::UNSUPPORTED_WILDCARD,
             Code::SLASH_IN_KEY,
+            Code::INVALID_BYTE,
             Code::DEFAULT_PROFILE,
+            Code::UNREADABLE_RULE,
         ]
         .contains(&self)
     }
@@ -426,12 +428,16 @@ DUBBO_RULE = "TK1364";
     SKIPPED_DIRECTORY = "TK1366";
     /// A slash in a properties key becomes a level.
     SLASH_IN_KEY = "TK1367";
+    /// A key or a value of a properties file is not UTF-8.
+    INVALID_BYTE = "TK1368";
     /// `profiles = []` selects other documents than Spring does without an active profile.
     DEFAULT_PROFILE = "TK1369";
     /// A document that names a profile, in a mount without `profiles`.
     NO_PROFILES = "TK1370";
     /// YAML aliases that expand to too much, or without end.
     ALIAS_EXPANSION = "TK1371";
+    /// A rule that Dubbo's YAML parser refuses for a tab or its encoding.
+    UNREADABLE_RULE = "TK1372";
     /// A znode that is not in the format that a rule names.
     BAD_CONTENT = "TK1380";
     /// A znode that does not match the schema that a rule names.

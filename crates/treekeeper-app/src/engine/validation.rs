@@ -39,7 +39,9 @@ impl CommitReader<'_> {
         if let Some(error) = failed {
             return Err(failure(error).into());
         }
-        Ok(checks?)
+        let mut checks = checks?;
+        checks.skips_undecodable = self.rules.skips_undecodable;
+        Ok(checks)
     }
 
     /// Reports where the files of a tree break its rules.

@@ -1,11 +1,40 @@
-//! Text files as editors save them: byte order marks and line endings.
+//! Text files as editors save them: encodings, byte order marks and line endings.
 //!
 //! Every parser of a text file starts here. Files that become znodes or values byte for byte never do.
 
 use std::borrow::Cow;
 
+use encoding_rs::{Encoding, UTF_8};
+
 /// The byte order mark that some editors write before the text.
 pub const BYTE_ORDER_MARK: &str = "\u{feff}";
+
+/// The text of a file.
+#[derive(Debug)]
+pub struct Decoded<'a> {
+    /// Has no byte order mark, and U+FFFD in place of invalid bytes.
+    pub text: Cow<'a, str>,
+    pub encoding: &'static Encoding,
+    /// The offset in `text` of the first invalid byte.
+    pub invalid_at: Option<usize>,
+}
+
+/// Decodes a file by its byte order mark, or else by the encoding that it declares, or else as UTF-8.
+pub fn decode<'a>(bytes: &'a [u8], declared: Option<&'static Encoding>) -> Decoded<'a> {
+    let (text, encoding, has_errors) = declared.unwrap_or(UTF_8).decode(bytes);
+    let invalid_at = if !has_errors {
+        None
+    } else if encoding == UTF_8 {
+        Some(Encoding::utf8_valid_up_to(&bytes[text_start(bytes)..]))
+    } else {
+        text.find(char::REPLACEMENT_CHARACTER)
+    };
+    Decoded {
+        text,
+        encoding,
+        invalid_at,
+    }
+}
 
 /// Returns a file without its byte order mark, and with LF line endings.
 pub fn clean(bytes: &[u8]) -> Cow<'_, [u8]> {
@@ -43,21 +72,16 @@ pub fn text_start(bytes: &[u8]) -> usize {
 
 /// Returns whether a file begins with a UTF-16 byte order mark, as output redirected by Windows PowerShell does.
 pub fn is_utf16(bytes: &[u8]) -> bool {
-    matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+    Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != UTF_8)
 }
 
 /// Decodes UTF-16; `None` for another encoding or a damaged file, which the parser then refuses.
 pub fn from_utf16(bytes: &[u8]) -> Option<String> {
-    let (units, rest) = bytes.as_chunks::<2>();
-    if !is_utf16(bytes) || !rest.is_empty() {
+    if !is_utf16(bytes) {
         return None;
     }
-    let unit = match bytes[0] {
-        0xff => u16::from_le_bytes,
-        _ => u16::from_be_bytes,
-    };
-    let decoded = char::decode_utf16(units[1..].iter().map(|pair| unit(*pair)));
-    decoded.collect::<Result<_, _>>().ok()
+    let decoded = decode(bytes, None);
+    decoded.invalid_at.is_none().then(|| decoded.text.into_owned())
 }
 
 #[cfg(test)]

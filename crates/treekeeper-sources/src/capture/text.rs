@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use treekeeper_model::text_file;
 
-use crate::document::latin1;
+use crate::document::properties::{self, Decoded};
 
 /// A text file.
 pub(super) struct TextFile {
@@ -29,7 +29,7 @@ struct Line {
 }
 
 impl TextFile {
-    /// Decodes a file as UTF-8 or UTF-16, or else as Latin-1.
+    /// Decodes a file. Only a properties file can be valid although it is neither UTF-8 nor UTF-16.
     pub fn new(bytes: &[u8]) -> TextFile {
         let utf16 = text_file::from_utf16(bytes);
         // The byte order mark of little-endian UTF-16 is FF FE.
@@ -63,13 +63,13 @@ impl TextFile {
             .flat_map(|line| line.content.iter().chain(b"\n"))
             .copied()
             .collect();
-        let text = String::from_utf8(plain);
+        let Decoded { text, is_latin1 } = properties::decode(&plain);
         TextFile {
-            is_latin1: text.is_err(),
+            is_latin1,
             has_mixed_line_ends: lines
                 .iter()
                 .any(|line| !line.end.is_empty() && line.end != lines[0].end),
-            text: text.unwrap_or_else(|error| latin1(error.as_bytes())),
+            text: text.into_owned(),
             mark: bytes[..bytes.len() - content.len()].to_vec(),
             utf16: utf16.is_some().then_some(unit),
             lines,
@@ -92,10 +92,21 @@ impl TextFile {
             .take(before + 1)
             .rfind(|line| !line.end.is_empty());
         let usual = near.map_or(&b"\n"[..], |line| &line.end[..]);
-        let changed: Vec<Vec<u8>> = new[before..new.len() - after]
+
+        // Between two changes, a comment with invalid bytes keeps them too.
+        let between = before..old.len() - after;
+        let mut comments = old[between.clone()]
             .iter()
-            .map(|it| self.encoded(it))
-            .collect();
+            .zip(&self.lines[between])
+            .filter(|(text, line)| self.encoded(text) != line.content)
+            .peekable();
+        let mut changed = Vec::new();
+        for text in &new[before..new.len() - after] {
+            changed.push(match comments.next_if(|(comment, _)| *comment == text) {
+                Some((_, line)) => line.content.clone(),
+                None => self.encoded(text),
+            });
+        }
 
         let lines = self.lines[..before].iter().map(parts);
         let lines = lines.chain(changed.iter().map(|line| (&line[..], usual)));

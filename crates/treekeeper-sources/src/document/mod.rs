@@ -6,22 +6,20 @@ pub mod entities;
 pub mod graph;
 pub mod outline;
 pub mod properties;
+pub mod snakeyaml;
 mod xml;
 pub mod yaml;
 
 use std::borrow::Cow;
 use std::ops::Range;
 
-use encoding_rs::Encoding;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use strum::Display;
+use treekeeper_model::text_file;
 
 pub use xml::{XmlElement, xml_elements};
-
-/// The byte order mark in UTF-8.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The syntax of a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Display)]
@@ -55,8 +53,8 @@ pub struct Document<'a> {
     pub format: Format,
     /// Decoded, and without a byte order mark.
     pub text: Cow<'a, str>,
-    /// The offset of the first byte that could not be decoded.
-    undecodable: Option<usize>,
+    /// The reason why the text may differ from what the bytes stand for.
+    undecodable: Option<SyntaxError>,
 }
 
 impl Format {
@@ -117,7 +115,8 @@ impl SyntaxError {
         SyntaxError { at, message }
     }
 
-    /// Returns whether the document exceeds our limits for entities or namespaces, and so may be well-formed.
+    /// Returns whether the document exceeds our limits for entities, namespaces or encodings, and so may be
+    /// well-formed.
     pub fn is_of_limits(&self) -> bool {
         ["its entities", "the document declares"]
             .iter()
@@ -126,30 +125,35 @@ impl SyntaxError {
 }
 
 impl<'a> Document<'a> {
-    /// Decodes bytes: as UTF-8, or as the format allows otherwise.
+    /// Decodes bytes by their byte order mark, or else by an XML declaration, or else as UTF-8.
     pub fn new(bytes: &'a [u8], format: Format) -> Document<'a> {
-        if format == Format::Xml
-            && let Some(text) = in_declared_encoding(bytes)
-        {
+        let declared = match format {
+            Format::Xml => xml::declared_encoding(bytes),
+            _ => Ok(None),
+        };
+        let decoded = text_file::decode(bytes, declared.clone().unwrap_or_default());
+
+        if format == Format::Properties && decoded.invalid_at.is_some() && !text_file::is_utf16(bytes) {
             return Document {
                 format,
-                text,
+                text: properties::decode(&bytes[text_file::text_start(bytes)..]).text,
                 undecodable: None,
             };
         }
 
-        let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
-        let (text, undecodable) = match std::str::from_utf8(bytes) {
-            Ok(text) => (text.into(), None),
-            Err(error) => match in_other_encoding(bytes, format) {
-                Some(text) => (text.into(), None),
-                None => (String::from_utf8_lossy(bytes), Some(error.valid_up_to())),
-            },
-        };
+        let invalid = |at| SyntaxError::new(at, format!("invalid {}", decoded.encoding.name()));
         Document {
             format,
-            text,
-            undecodable,
+            undecodable: declared.err().or(decoded.invalid_at.map(invalid)),
+            text: decoded.text,
+        }
+    }
+
+    /// Returns whether every byte is valid in the document's encoding, and that encoding is known.
+    pub fn is_well_encoded(bytes: &[u8], format: Format) -> bool {
+        match format {
+            Format::Properties => text_file::decode(bytes, None).invalid_at.is_none(),
+            _ => Document::new(bytes, format).undecodable.is_none(),
         }
     }
 
@@ -213,16 +217,11 @@ impl<'a> Document<'a> {
     }
 
     fn decoded(&self) -> Result<&str, SyntaxError> {
-        match self.undecodable {
-            Some(at) => Err(SyntaxError::new(at, "invalid UTF-8")),
+        match &self.undecodable {
+            Some(error) => Err(error.clone()),
             None => Ok(&self.text),
         }
     }
-}
-
-/// Returns bytes as ISO 8859-1.
-pub fn latin1(bytes: &[u8]) -> String {
-    bytes.iter().copied().map(char::from).collect()
 }
 
 /// Returns whether an XML document has characters that cannot be read in the encoding that it declares.
@@ -231,33 +230,8 @@ pub fn has_unknown_encoding(bytes: &[u8]) -> bool {
     if bytes.starts_with(b"<\0?\0") || bytes.starts_with(b"\0<\0?") {
         return true;
     }
-    xml::declared_encoding(bytes).is_some() && !bytes.is_ascii() && in_declared_encoding(bytes).is_none()
-}
-
-fn in_declared_encoding(bytes: &[u8]) -> Option<Cow<'_, str>> {
-    let encoding = Encoding::for_label(xml::declared_encoding(bytes)?.as_bytes())?;
-    encoding.decode_without_bom_handling_and_without_replacement(bytes)
-}
-
-fn in_other_encoding(bytes: &[u8], format: Format) -> Option<String> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, odd) = rest.as_chunks::<2>();
-        if !odd.is_empty() {
-            return None;
-        }
-        char::decode_utf16(pairs.iter().copied().map(unit))
-            .collect::<Result<String, _>>()
-            .ok()
-    };
-    match (format, bytes) {
-        (Format::Xml | Format::Yaml, [0xff, 0xfe, rest @ ..]) => utf16(rest, u16::from_le_bytes),
-        (Format::Xml | Format::Yaml, [0xfe, 0xff, rest @ ..]) => utf16(rest, u16::from_be_bytes),
-        // Markup is ASCII in these encodings, so Latin-1 shows whether it is well-formed.
-        (Format::Xml, _) => xml::declared_encoding(bytes).is_some().then(|| latin1(bytes)),
-        (Format::Properties, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => None,
-        (Format::Properties, _) => Some(latin1(bytes)),
-        _ => None,
-    }
+    let is_unicode = xml::encoding_label(bytes).is_none_or(|label| label.contains("utf"));
+    !is_unicode && !bytes.is_ascii() && !Document::is_well_encoded(bytes, Format::Xml)
 }
 
 fn json<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, SyntaxError> {

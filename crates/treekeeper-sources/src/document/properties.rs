@@ -1,9 +1,21 @@
 //! Parses a Java properties file into entries with their source positions.
 
+use std::borrow::Cow;
+
 use super::SyntaxError;
 
 /// The only characters that Java takes for white space.
 pub(crate) const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+
+/// Stands for an invalid byte in a comment. It takes one byte too, so the offsets of the file stay valid.
+const SUBSTITUTE: char = '\u{1a}';
+
+/// The text of a properties file.
+pub struct Decoded<'a> {
+    pub text: Cow<'a, str>,
+    /// Whether a key or a value is not UTF-8, so that each byte of the file is one character.
+    pub is_latin1: bool,
+}
 
 /// A key and its value, unescaped; positions are byte offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +47,33 @@ impl Entry {
             }
         }
     }
+}
+
+/// Decodes a file without a byte order mark as UTF-8; invalid bytes in comments do not matter.
+///
+/// With one in a key or a value, the file is read as Latin-1, because deployed commits must keep their values.
+pub fn decode(bytes: &[u8]) -> Decoded<'_> {
+    if let Ok(text) = std::str::from_utf8(bytes) {
+        return Decoded {
+            text: text.into(),
+            is_latin1: false,
+        };
+    }
+
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|_| SUBSTITUTE));
+    }
+
+    let is_invalid = |entry: &Entry| std::str::from_utf8(&bytes[entry.start..entry.end]).is_err();
+    let is_latin1 = entries(&text).is_ok_and(|entries| entries.iter().any(is_invalid));
+    let text = if is_latin1 {
+        encoding_rs::mem::decode_latin1(bytes)
+    } else {
+        text.into()
+    };
+    Decoded { text, is_latin1 }
 }
 
 /// Returns the entries in the order of the text.

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use roxmltree::{Document, Error, Node, ParsingOptions};
 
 use super::SyntaxError;
@@ -257,13 +258,35 @@ pub(super) fn check_entity(text: &str) -> Result<(), SyntaxError> {
     })
 }
 
-/// Returns the encoding that the XML declaration names, unless it is a form of Unicode.
-pub(super) fn declared_encoding(bytes: &[u8]) -> Option<String> {
+/// Returns the encoding that the XML declaration names. A file with a byte order mark has none that counts.
+///
+/// # Errors
+/// The encoding is unknown, or cannot be that of the declaration's own bytes.
+pub(super) fn declared_encoding(bytes: &[u8]) -> Result<Option<&'static Encoding>, SyntaxError> {
+    let Some(label) = encoding_label(bytes) else {
+        return Ok(None);
+    };
+    let message = match Encoding::for_label_no_replacement(label.as_bytes()) {
+        None => format!("the document declares the unknown encoding '{label}'"),
+        Some(encoding) if [UTF_16LE, UTF_16BE].contains(&encoding) => {
+            format!("the declaration names '{label}', but the bytes are not UTF-16")
+        }
+        encoding => return Ok(encoding),
+    };
+    Err(SyntaxError::new(0, message))
+}
+
+/// Returns the value of `encoding` in the XML declaration, in lower case.
+pub(super) fn encoding_label(bytes: &[u8]) -> Option<String> {
     let declaration = bytes.strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
+    // `<?xml-stylesheet` is no declaration.
+    if !declaration.first()?.is_ascii_whitespace() {
+        return None;
+    }
     let declaration = String::from_utf8_lossy(declaration).to_ascii_lowercase();
     let (_, value) = declaration.split_once("encoding")?.1.split_once('=')?;
     let (label, _) = quoted(value)?;
-    (!label.contains("utf")).then(|| label.to_owned())
+    Some(label.to_owned())
 }
 
 #[cfg(test)]

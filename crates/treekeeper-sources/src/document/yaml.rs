@@ -5,9 +5,10 @@ use std::ops::Range;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use serde_json::{Number, Value as Json};
+use treekeeper_model::text_file::text_start;
 
 use super::graph::{Builder, CollectionKind, Graph, GraphError, Value};
-use super::{BYTE_ORDER_MARK, SyntaxError, too_many_marks};
+use super::{SyntaxError, too_many_marks};
 
 /// The most lines and punctuation marks in a schema or a checked znode; a default server's znode has fewer bytes.
 const MARKS_MAX: u64 = 1 << 20;
@@ -203,7 +204,7 @@ struct OffsetMap<'a> {
 impl OffsetMap<'_> {
     fn new(text: &str) -> OffsetMap<'_> {
         let bytes = text.as_bytes();
-        let start = bytes.len() - bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes).len();
+        let start = text_start(bytes);
         let ends =
             memchr::memchr2_iter(b'\n', b'\r', bytes).filter(|end| !bytes[*end..].starts_with(b"\r\n"));
         OffsetMap {

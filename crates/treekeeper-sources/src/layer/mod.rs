@@ -101,6 +101,8 @@ pub struct Rules {
     pub secret_names: SecretNames,
     /// The ownership rules of the machine configuration, in addition to the repository's own rules.
     pub ownership: treekeeper_model::Ownership,
+    /// Whether `[[validate]]` rules skip data that cannot be decoded, which a deployed commit may have.
+    pub skips_undecodable: bool,
 }
 
 impl Rules {
@@ -110,6 +112,7 @@ impl Rules {
         const BYTES_MAX: usize = 64 << 20;
 
         let mut rules = self.clone();
+        rules.skips_undecodable = true;
         for limit in [
             &mut rules.parse_limits.line_bytes,
             &mut rules.parse_limits.node_data_bytes,

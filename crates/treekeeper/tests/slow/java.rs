@@ -1,5 +1,6 @@
 //! The guides for Spring and Dubbo, beside their examples and Apache ZooKeeper.
 
+mod snakeyaml;
 mod trial;
 
 use std::fs;

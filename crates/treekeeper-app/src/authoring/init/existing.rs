@@ -256,7 +256,12 @@ impl ExistingRepository {
         }
         let result = TreeFiles::read(&layers, &self.limits, &self.rules)?
             .judge(&self.rules, &Decrypters::default())?;
-        Ok(match result.diagnostics.first() {
+        // A rule that Dubbo ignores is adopted as it is, and does not make a commit invalid.
+        let mut errors = result
+            .diagnostics
+            .iter()
+            .filter(|it| it.code != Code::UNREADABLE_RULE);
+        Ok(match errors.next() {
             Some(error) => Err((error.code, printable(&error.message).into_owned())),
             None => Ok(result.desired),
         })

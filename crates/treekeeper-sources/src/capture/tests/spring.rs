@@ -124,3 +124,24 @@ fn capture_preserves_encoding_and_line_endings() {
         }
     }
 }
+
+#[test]
+fn capture_keeps_the_invalid_bytes_of_a_properties_file() {
+    for (before, after) in [
+        (
+            &b"a=1\n# \xe4\n# \xf6\nb=K\xc3\xb6ln\na=2\nc=1\n"[..],
+            &b"# \xe4\n# \xf6\nb=K\xc3\xb6ln\nc=\xc3\xa9\n"[..],
+        ),
+        (
+            b"a=1\n# \xe4\nb=K\xf6ln\na=2\nc=1\n",
+            b"# \xe4\nb=K\xf6ln\nc=\\u00e9\n",
+        ),
+    ] {
+        let mut files = copy(&[("base/keys.properties", "")]);
+        files
+            .files
+            .insert("base/keys.properties".to_owned(), before.into());
+        let (_, edited) = run(&files, &files, &[("/m/a", None), ("/m/c", Some("é"))]);
+        assert_eq!(*edited.files["base/keys.properties"], *after);
+    }
+}

@@ -10,8 +10,7 @@ use treekeeper_model::text_file::text_start;
 
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
-use crate::document::latin1;
-use crate::document::properties::{self, BLANKS, Entry};
+use crate::document::properties::{self, BLANKS, Decoded, Entry};
 use crate::treefile::budget::Budget;
 use crate::treefile::is_conflict_marker;
 
@@ -19,6 +18,7 @@ const BACKSLASH_HELP: &str = "write a backslash as \\\\";
 
 /// The text of a file, without its byte order mark.
 struct Source<'a> {
+    file: &'a [u8],
     text: Cow<'a, str>,
     /// Where the text begins in the file.
     start: usize,
@@ -41,6 +41,9 @@ pub(super) fn read(bytes: &[u8], separator: Separator, budget: &Budget) -> Resul
         .map_err(|error| Fault::syntax(error.message, source.line(error.at)).with_help(BACKSLASH_HELP))?;
     source.check_format(&entries)?;
     let mut reading = Reading::default();
+    reading
+        .faults
+        .extend(entries.iter().filter_map(|entry| source.misread(entry)));
     for document in source.documents(&entries) {
         let leaves = source.leaves(&document, separator, budget, &mut reading.faults)?;
         let is_conditional = leaves.iter().any(|it| activation(&it.path, &it.text).is_some());
@@ -57,21 +60,49 @@ pub(super) fn read(bytes: &[u8], separator: Separator, budget: &Budget) -> Resul
 }
 
 impl Source<'_> {
-    /// Decodes a file as UTF-8 if it is valid UTF-8, and otherwise as Latin-1.
-    fn new(bytes: &[u8]) -> Source<'_> {
-        let start = text_start(bytes);
-        let (text, widened) = match std::str::from_utf8(&bytes[start..]) {
-            Ok(text) => (text.into(), Vec::new()),
-            Err(_) => {
-                let text = latin1(&bytes[start..]);
-                let widened = text
-                    .match_indices(|it: char| !it.is_ascii())
-                    .map(|(at, _)| at)
-                    .collect();
-                (text.into(), widened)
-            }
+    fn new(file: &[u8]) -> Source<'_> {
+        let start = text_start(file);
+        let Decoded { text, is_latin1 } = properties::decode(&file[start..]);
+        let mut widened = Vec::new();
+        if is_latin1 {
+            widened.extend(text.match_indices(|it: char| !it.is_ascii()).map(|(at, _)| at));
+        }
+        Source {
+            file,
+            text,
+            start,
+            widened,
+        }
+    }
+
+    /// Returns the warning about an entry that has other characters than ASCII, if the file is read as Latin-1.
+    fn misread(&self, entry: &Entry) -> Option<Fault> {
+        if self.widened.is_empty() || self.text[entry.start..entry.end].is_ascii() {
+            return None;
+        }
+        let at = self.in_file(entry.start)..self.in_file(entry.end);
+        let (message, help) = if std::str::from_utf8(&self.file[at.clone()]).is_ok() {
+            (
+                "this line is garbled, because another key or value is not UTF-8",
+                "save the other lines as UTF-8 too, or write escapes, such as \\u00f6 for ö",
+            )
+        } else {
+            (
+                "the key or its value is not UTF-8",
+                "save the file as UTF-8, or write escapes, such as \\u00f6 for ö",
+            )
         };
-        Source { text, start, widened }
+        Some(Fault {
+            code: Code::INVALID_BYTE,
+            message: message.to_owned(),
+            at,
+            help,
+        })
+    }
+
+    /// Returns the offset in the file for an offset in the text.
+    fn in_file(&self, at: usize) -> usize {
+        self.start + at - self.widened.partition_point(|wide| *wide < at)
     }
 
     /// Returns the text from an offset to the end of its line.
@@ -85,8 +116,7 @@ impl Source<'_> {
 
     /// Returns the bytes of the file from an offset of the text to the end of its line.
     fn line(&self, at: usize) -> Range<usize> {
-        let in_file = |at: usize| self.start + at - self.widened.partition_point(|wide| *wide < at);
-        in_file(at)..in_file(at + self.rest_of_line(at).len())
+        self.in_file(at)..self.in_file(at + self.rest_of_line(at).len())
     }
 
     /// Refuses files of other formats, and unresolved merges: Java would take any line for a key.

@@ -85,6 +85,16 @@ impl<'a> Inspector<'a> {
             return suspect;
         }
 
+        if let Some((at, problem)) = super::dubbo::refusal(self.desired, id) {
+            return Some(Finding::of_content(
+                Code::UNREADABLE_RULE,
+                path,
+                data,
+                at,
+                &problem,
+                self.secrets,
+            ));
+        }
         if let Some(problem) = super::dubbo::fault(self.desired, id) {
             return Some(Finding::of_content(
                 Code::DUBBO_RULE,

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 use treekeeper_model::dubbo::{KINDS, RuleKind, is_center, is_interface};
-use treekeeper_model::{DesiredTree, NodeId, ZnodePath, printable};
+use treekeeper_model::{DesiredTree, NodeId, Tree, ZnodePath, printable};
 
+use crate::document::snakeyaml::{self, Refusal};
 use crate::document::{Document, Format, yaml};
 
 /// The way to turn a rule off.
@@ -13,7 +14,7 @@ pub(super) const EMPTY_ADVICE: &str =
 /// Returns whether data are a valid rule of a kind.
 pub fn is_valid_rule(kind: &RuleKind, data: &[u8]) -> bool {
     let schema: Value = serde_json::from_str(kind.schema).unwrap_or_default();
-    let values = Document::new(data, Format::Yaml).values();
+    let values = snakeyaml::document(data).values();
     values.is_ok_and(|values| values.iter().all(|value| jsonschema::is_valid(&schema, value)))
 }
 
@@ -36,12 +37,51 @@ pub(super) fn may_be_rule(path: &ZnodePath) -> bool {
     path.as_str()[1..].contains("/config/")
 }
 
+/// Returns the data of a znode as a document; one with the name of a rule is read as Dubbo reads it.
+pub(super) fn document<'a>(path: &ZnodePath, data: &'a [u8], format: Format) -> Document<'a> {
+    if format == Format::Yaml && RuleKind::of_name(path.name()).is_some() {
+        return snakeyaml::document(data);
+    }
+    Document::new(data, format)
+}
+
+/// Returns the offset of a tab or an encoding for which Dubbo cannot parse a rule, and the reason as a predicate.
+pub(super) fn refusal(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Option<(usize, String)> {
+    let kind = RuleKind::of_name(tree.name(id))?;
+    if tree.child(center_above(tree, id)?, kind.group) != Some(tree.parent(id)) {
+        return None;
+    }
+
+    Some(match snakeyaml::refusal(&tree.content(id).data)? {
+        Refusal::Utf16 => (
+            0,
+            "is UTF-16, so Dubbo ignores the rule: save the file as UTF-8".to_owned(),
+        ),
+        Refusal::Unprintable(at, character) => (
+            at,
+            format!(
+                "has the unprintable character U+{:04X}, so Dubbo ignores the rule: remove it, \
+                 and save the file as UTF-8",
+                u32::from(character)
+            ),
+        ),
+        Refusal::Tab(at) => (
+            at,
+            "has a tab that Dubbo cannot parse, so it ignores the rule: use spaces".to_owned(),
+        ),
+    })
+}
+
+fn center_above<T>(tree: &Tree<T>, id: NodeId) -> Option<NodeId> {
+    let mut ancestors = std::iter::successors(Some(id), |id| (*id != tree.root()).then(|| tree.parent(*id)));
+    ancestors.find(|above| *above != id && is_center(tree, *above))
+}
+
 /// Returns why Dubbo ignores the rule in a znode, as a predicate.
 pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Option<String> {
-    let mut ancestors = std::iter::successors(Some(id), |id| (*id != tree.root()).then(|| tree.parent(*id)));
-    let center = ancestors.find(|above| *above != id && is_center(tree, *above))?;
+    let center = center_above(tree, id)?;
     let name = tree.name(id);
-    let document = Document::new(&tree.content(id).data, Format::Yaml);
+    let document = snakeyaml::document(&tree.content(id).data);
     let values = document.values().unwrap_or_default();
     let first = values.first().unwrap_or(&Value::Null);
 

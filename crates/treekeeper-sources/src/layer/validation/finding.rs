@@ -50,7 +50,7 @@ pub(super) fn of_rule(
     validator: Option<&Validator>,
     secrets: &SecretNames,
 ) -> Vec<Finding> {
-    let document = Document::new(data, rule.format);
+    let document = super::dubbo::document(path, data, rule.format);
     // A rule without a schema checks only the syntax. YAML may have several documents, each with one value.
     let values = match validator {
         Some(_) => document.values(),
@@ -126,7 +126,7 @@ pub(super) fn of_decrypted(
     rule: &Rule,
     encrypted: &Encrypted,
 ) -> Option<Finding> {
-    Document::new(data, rule.format).check().err()?;
+    super::dubbo::document(path, data, rule.format).check().err()?;
     let subject = format!("{} is not {}", path.as_str(), rule.format);
     Some(Finding {
         path: path.clone(),

@@ -35,7 +35,7 @@ use treekeeper_model::{
 };
 
 use self::content::Inspector;
-use crate::document::Format;
+use crate::document::{Document, Format};
 use crate::treefile::budget::Budget;
 use crate::treefile::diagnostic::file_findings;
 use crate::treefile::{Diagnostic, Label};
@@ -64,6 +64,8 @@ pub struct Checks {
     files: BTreeMap<String, Vec<u8>>,
     /// The warnings about schemas.
     warnings: Vec<Diagnostic>,
+    /// Whether the rules skip data that cannot be decoded: see [`super::Rules::skips_undecodable`].
+    pub skips_undecodable: bool,
 }
 
 /// The information that a plan needs about the rules that its commit has passed.
@@ -216,6 +218,9 @@ impl Checks {
             for id in rule.znodes(desired, changed.as_deref()) {
                 let path = desired.tree.path(id);
                 let data = &desired.tree.content(id).data;
+                if self.skips_undecodable && !Document::is_well_encoded(data, rule.format) {
+                    continue;
+                }
                 let encrypted = desired.encrypted.get(&path);
                 let mut violations = match encrypted {
                     _ if found.len() >= FINDINGS_MAX => break,

@@ -9,6 +9,16 @@ use crate::treefile::SourceFile;
 
 /// Returns what a rule says about the znode `/m/NAME`; the first of `schemas` is its schema.
 fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -> Vec<Diagnostic> {
+    judge_with(&Rules::default(), name, format, data, schemas)
+}
+
+fn judge_with(
+    rules: &Rules,
+    name: &str,
+    format: Format,
+    data: &[u8],
+    schemas: &[(&str, &str)],
+) -> Vec<Diagnostic> {
     let source = |name: &str, bytes: &[u8]| SourceFile {
         name: name.to_owned(),
         bytes: bytes.to_vec(),
@@ -33,13 +43,14 @@ fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -
             .map(|(name, text)| source(name, text.as_bytes()))
             .ok_or("is missing".to_owned())
     };
-    let checks = match Checks::compile(vec![rule], &mut read) {
+    let mut checks = match Checks::compile(vec![rule], &mut read) {
         Ok(checks) => checks,
         Err(found) => return found,
     };
+    checks.skips_undecodable = rules.skips_undecodable;
     let rules = Rules {
         secret_names: SecretNames::with(&["pin"]),
-        ..Rules::default()
+        ..rules.clone()
     };
     let mount = serde_json::from_str(r#"{"at":"/m","from":"m","layout":"files"}"#).unwrap();
     let mounts = [DeclaredMount::configured(&mount)];
@@ -264,4 +275,61 @@ fn diagnostics_never_show_secrets() {
         let shown: String = found.iter().map(Diagnostic::render).collect();
         assert!(!found.is_empty() && !shown.contains("canary"), "{data}\n{shown}");
     }
+}
+
+#[test]
+fn every_format_reads_utf16_with_a_byte_order_mark() {
+    for (format, text) in [
+        (Format::Json, "\"é\""),
+        (Format::Xml, "<?xml version='1.0' encoding='UTF-16'?><é/>"),
+        (Format::XmlFragment, "<é/><é/>"),
+        (Format::Yaml, "é: 1"),
+        (Format::Properties, "é=1"),
+    ] {
+        for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+            let data = Vec::from_iter(format!("\u{feff}{text}").encode_utf16().flat_map(unit));
+            assert_eq!(judge(format, &data, &[]), "", "{text}");
+            assert!(
+                judge(format, &data[..data.len() - 1], &[]).contains("invalid UTF-16"),
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn xml_must_be_in_the_encoding_that_it_declares() {
+    let judged = ["no-such-encoding", "UTF-16", "Shift_JIS", "UTF-8"].map(|label| {
+        let head = format!("<?xml version='1.0' encoding='{label}'?>\n");
+        judge(Format::Xml, [head.as_bytes(), b"<a>\xe9</a>"].concat(), &[])
+    });
+    assert_snapshot!(judged.concat(), @r"
+    m/x:1:1: /m/x is not well-formed XML: the document declares the unknown encoding 'no-such-encoding'
+    m/x:1:1: /m/x is not well-formed XML: the declaration names 'utf-16', but the bytes are not UTF-16
+    m/x:2:4: /m/x is not well-formed XML: invalid Shift_JIS
+    m/x:2:4: /m/x is not well-formed XML: invalid UTF-8
+    ");
+}
+
+#[test]
+fn only_dubbo_rules_may_have_invalid_bytes_in_yaml_comments() {
+    let lines = |name, data| {
+        Vec::from_iter(
+            judge_at(name, Format::Yaml, data, &[])
+                .iter()
+                .map(|it| it.place().0),
+        )
+    };
+    assert!(lines("web.tag-router", b"# \xb1\xb1\nkey: 'a\n\tb' # \xbe\xa9\n").is_empty());
+    assert_eq!(lines("web.tag-router", b"# \xb1\xb1\nkey: '# \xbe\xa9'\n"), [2]);
+    assert_eq!(lines("web.yaml", b"# \xb1\xb1\nkey: a\n"), [1]);
+}
+
+#[test]
+fn deployed_commit_may_have_xml_that_cannot_be_decoded() {
+    let deployed = Rules::default().without_write_limits();
+    let errors = |data: &[u8]| judge_with(&deployed, "x", Format::Xml, data, &[]).len();
+    assert_eq!(errors(b"<?xml version='1.0' encoding='IBM855'?><a>\xe9</a>"), 0);
+    assert_eq!(errors(b"<?xml version='1.0' encoding='UTF-16'?><a/>"), 0);
+    assert_eq!(errors(b"<a>"), 1);
 }

@@ -188,9 +188,27 @@ fn unbounded_or_invalid_aliases_are_rejected() {
 }
 
 #[test]
-fn non_utf8_properties_are_decoded_as_latin1() {
-    assert_eq!(reported("a.PROPERTIES", b"caf\xe9=\xfc\n", SLASH), "café = \"ü\"");
-    assert_eq!(properties("café=ü\n"), "café = \"ü\"");
+fn invalid_bytes_in_comments_of_properties_change_nothing() {
+    let file = b"\xef\xbb\xbf# ge\xe4ndert\ncity=K\xc3\xb6ln\r ! \x95\\\na=1\na=2\n#\xc3";
+    insta::assert_snapshot!(reported("a.properties", file, SLASH), @r#"
+    city = "Köln"
+    a = "2"
+    TK1360 5:1 duplicate key a; the last value is used
+    "#);
+}
+
+#[test]
+fn invalid_bytes_in_keys_and_values_are_reported_and_read_as_latin1() {
+    let file = b"# \xe4\ncaf\xe9=1\nascii=\\u00f6\ncity=K\xc3\xb6ln\nlong=a\\\n # \xfc\x80\n";
+    insta::assert_snapshot!(reported("a.PROPERTIES", file, SLASH), @r##"
+    café = "1"
+    ascii = "ö"
+    city = "KÃ¶ln"
+    long = "a# ü\u{80}"
+    TK1368 2:1 the key or its value is not UTF-8
+    TK1368 4:1 this line is garbled, because another key or value is not UTF-8
+    TK1368 5:1 the key or its value is not UTF-8
+    "##);
 }
 
 #[test]

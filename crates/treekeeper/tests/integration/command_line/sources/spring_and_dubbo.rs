@@ -265,3 +265,89 @@ fn rollback_removes_an_unedited_root_left_by_a_failed_revert() {
         assert_eq!(fixture.session().exists("/profile"), is_edited);
     }
 }
+
+#[test]
+fn rule_that_snakeyaml_refuses_is_invalid_and_blocks_only_the_commit_that_introduces_it() {
+    const FILE: &str = "dubbo/config/dubbo/web.condition-router";
+
+    let mut shell = adopted(&[("/dubbo/config/dubbo/web.condition-router", RULE)]);
+    let write = |text: &str| format!("printf '{text}' >{FILE}");
+    let accepted = r"\357\273\277key: web\t# \261\261\t\nconditions:\n  - => zone=west\t\n";
+    let synced = said(
+        &mut shell,
+        &format!("{} && treekeeper validate && {PUSH}", write(accepted)),
+        0,
+    );
+    assert!(!synced.contains("warning"), "{synced}");
+
+    said(
+        &mut shell,
+        r"perl -0pi -e 's/\[\[validate.*//s' treekeeper.toml",
+        0,
+    );
+    let utf16 = said(
+        &mut shell,
+        &format!("{} && treekeeper validate", write(r"\377\376a\0")),
+        1,
+    );
+    assert!(utf16.contains("is UTF-16, so Dubbo ignores the rule"), "{utf16}");
+    let tabbed = write(r"key: web\nconditions:\t\n  - => zone=east\n");
+    let invalid = said(&mut shell, &format!("{tabbed} && treekeeper validate"), 1);
+    assert!(
+        invalid.contains("error[TK1372]") && invalid.contains("web.condition-router:2:12"),
+        "{invalid}"
+    );
+
+    let (blocked, exit) = shell.run(PUSH);
+    assert!(
+        exit != 0 && blocked.contains("has a tab that Dubbo cannot parse"),
+        "{blocked}"
+    );
+    said(&mut shell, "treekeeper sync --force", 0);
+    said(
+        &mut shell,
+        &format!("echo a=1 >dubbo/config/dubbo/dubbo.properties && {PUSH}"),
+        0,
+    );
+    said(&mut shell, &format!("{} && {PUSH}", write(accepted)), 0);
+    said(&mut shell, "treekeeper rollback 4", 0);
+    assert!(
+        said(
+            &mut shell,
+            "treekeeper get --raw /dubbo/config/dubbo/web.condition-router",
+            0
+        )
+        .contains("east")
+    );
+}
+
+#[test]
+fn invalid_byte_in_a_value_blocks_only_the_commit_that_introduces_it() {
+    let mut shell = adopted(&[("/config/shop/pool", "1")]);
+    let append = |text: &str| format!("printf '{text}\\n' >>spring/till.properties && {PUSH}");
+    let city = "LC_ALL=C treekeeper get --raw /config/till/city";
+
+    let synced = said(&mut shell, &append(r"city=Köln\n# ge\344ndert"), 0);
+    assert!(!synced.contains("warning"), "{synced}");
+    assert_eq!(said(&mut shell, city, 0).trim(), "Köln");
+
+    let (blocked, exit) = shell.run(&append(r"street=Stra\337e"));
+    assert!(
+        exit != 0 && blocked.contains("till.properties:3") && blocked.contains("as UTF-8"),
+        "{blocked}"
+    );
+    assert_eq!(said(&mut shell, city, 0).trim(), "Köln");
+
+    said(&mut shell, "treekeeper sync --force", 0);
+    assert!(said(&mut shell, &append("pool=2"), 0).contains("TK1368"));
+    let (blocked, exit) = shell.run(&append("town=Jülich"));
+    assert!(exit != 0 && blocked.contains("till.properties:5"), "{blocked}");
+}
+
+#[test]
+fn plan_is_utf8_in_every_locale() {
+    let mut shell = adopted(&[("/config/shop/pool", "1")]);
+    let edit = "echo 'city: 東京' >>spring/shop.yaml && git commit -qam Edit && git push -q";
+    let plan = said(&mut shell, &format!("{edit} && LC_ALL=C treekeeper plan"), 0);
+    assert!(plan.contains("東京"), "{plan}");
+}

@@ -285,7 +285,7 @@ codes! {
     SOLR_BUFFER = "TK1033";
     /// One layer's file is skipped now, so only the other layers would define its znodes.
     SKIPPED_FILE = "TK1034";
-    /// A commit under review makes a Solr configset unloadable.
+    /// The commit introduces a fault for which Solr would refuse or misread a configset.
     UNLOADABLE = "TK1035";
     /// A pause holds a sync that names no commit.
     PAUSED = "TK1036";

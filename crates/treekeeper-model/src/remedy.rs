@@ -66,7 +66,7 @@ pub enum LiftBlocker {
     LinkedDirectory,
     /// A file that would be misread.
     Misread,
-    /// A configset that Solr cannot load.
+    /// A configset that Solr would refuse or misread.
     Unloadable,
     /// One layer's file that is skipped now.
     SkippedFile,
@@ -96,6 +96,8 @@ pub enum LiftBlocker {
     Reindex(ZnodePath),
     /// The same, while Solr cannot say what its indexes hold.
     UncheckedIndex(ZnodePath),
+    /// The same, on a machine without `[solr]`.
+    IndexWithoutSolr(ZnodePath),
     /// A file that exceeds the `jute.maxbuffer` of a Solr node.
     SolrBuffer,
     /// A command of `[[before_sync]]`.

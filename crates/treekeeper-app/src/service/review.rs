@@ -10,18 +10,17 @@ use treekeeper_core::report::ending::Ending;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Revision, ZnodePath, listed, printable};
-use treekeeper_sync::gate::Blocker;
+use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Revision, listed, printable};
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
 use treekeeper_sync::snapshot::Snapshot;
-use treekeeper_sync::solr::{self, SchemaFinding};
+use treekeeper_sync::solr;
 
 use super::ClusterService;
 use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::actor::actor;
 use crate::deploy::sync;
-use crate::engine::{EditedFiles, RepositorySource, run_against};
+use crate::engine::{RepositorySource, edited_schemas, run_against};
 use crate::files::first_mounts;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
@@ -103,12 +102,11 @@ impl ClusterService {
                 Code::NOT_COMPARED
             )
         }));
-        let edited = EditedFiles::between(&mut source, [&base, &head], &settings.read_limits())?;
+        let edited = edited_schemas(&mut source, [&base, &head], &settings.read_limits())?;
         if let Some(plan) = &receipt.plan {
-            let uncompared = solr::uncompared_schemas(plan, &receipt.mounts, &edited.possible_schemas);
+            let uncompared = solr::uncompared_schemas(plan, &receipt.mounts, &edited);
             receipt.warnings.extend(uncompared);
         }
-        excuse_older_faults(&mut receipt, old.as_deref(), &edited);
         if commits.is_own_base() {
             receipt.warnings.push(OWN_BASE.to_owned());
         }
@@ -165,25 +163,6 @@ fn read(source: &mut RepositorySource, commit: &Revision, settings: &Settings) -
             .next()
             .unwrap_or_default(),
     ))
-}
-
-/// Turns the faults of a configset into warnings if the commit only begins to mount its files, which the base has too.
-fn excuse_older_faults(receipt: &mut Receipt, old: Option<&DesiredTree>, edited: &EditedFiles) {
-    let is_only_mounted = |finding: &SchemaFinding| {
-        let configset = ZnodePath::spelled(&finding.configset);
-        old.is_none_or(|old| old.tree.find(&configset).is_none())
-            && !edited.has_any_within(&configset, &receipt.mounts)
-    };
-    for finding in &mut receipt.schema_findings {
-        finding.blocks &= !is_only_mounted(finding);
-    }
-    let excused = receipt.blockers.extract_if(
-        ..,
-        |blocker| matches!(blocker, Blocker::Unloadable(finding) if is_only_mounted(finding)),
-    );
-    receipt
-        .warnings
-        .extend(excused.map(|blocker| blocker.to_string()));
 }
 
 /// Reduces the plan against an empty cluster to its result that the files are valid.

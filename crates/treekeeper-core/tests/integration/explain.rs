@@ -324,6 +324,7 @@ fn solr_blockers() -> [Blocker; 3] {
             collections: Vec::new(),
             blocks: true,
             is_unconfirmed: false,
+            is_solr_unconfigured: false,
             message: "price: pint -> plong. products holds this field, so Solr would refuse new documents \
                       and fail queries on it."
                 .to_owned(),

@@ -163,7 +163,7 @@ pub enum Blocker {
     /// The commit introduces a finding that makes a file wrong.
     #[error("{0}")]
     Misread(String),
-    /// A commit under review makes a configset unloadable.
+    /// The commit introduces a fault for which Solr would refuse or misread a configset.
     #[error("{}", _0.message)]
     Unloadable(SchemaFinding),
     /// A file of a configset exceeds the `jute.maxbuffer` of a Solr node.
@@ -390,6 +390,9 @@ impl Blocker {
             Blocker::Misread(_) => LiftBlocker::Misread,
             Blocker::Unloadable(_) => LiftBlocker::Unloadable,
             Blocker::TooLargeForSolr(_) => LiftBlocker::SolrBuffer,
+            Blocker::BreaksIndex(finding) if finding.is_solr_unconfigured => {
+                LiftBlocker::IndexWithoutSolr(ZnodePath::spelled(&finding.configset))
+            }
             // Solr could not say which fields its indexes hold.
             Blocker::BreaksIndex(finding) if finding.is_unconfirmed => {
                 LiftBlocker::UncheckedIndex(ZnodePath::spelled(&finding.configset))

@@ -136,6 +136,10 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
                 Step::new(StepKind::Decide, "or revert the schema change in git"),
             ];
         }
+        LiftBlocker::IndexWithoutSolr(_) => {
+            "add [solr] to the machine configuration, so that Solr can say which fields its indexes hold"
+                .into()
+        }
         LiftBlocker::UncheckedIndex(_) => "retry once Solr can list the index segments".into(),
         LiftBlocker::Misread => "correct the file in git".into(),
         LiftBlocker::Unloadable => "correct the configset".into(),

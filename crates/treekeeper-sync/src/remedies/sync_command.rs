@@ -126,6 +126,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         | Lift::Canaries
         | Lift::Turn
         | Lift::Misread
+        | Lift::Unloadable
         | Lift::FailedCommit => vec![Override::Force],
         Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
         Lift::Takeover | Lift::OtherRepository | Lift::Identities => vec![Override::Adopt],
@@ -145,7 +146,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         },
         Lift::Drift => vec![Override::OnDrift(OnDrift::Overwrite)],
         Lift::Configset(path) => vec![Override::RemoveConfigset(path.name().to_owned())],
-        Lift::Reindex(path) | Lift::UncheckedIndex(path) => {
+        Lift::Reindex(path) | Lift::UncheckedIndex(path) | Lift::IndexWithoutSolr(path) => {
             vec![Override::AllowReindex(path.name().to_owned())]
         }
         _ => Vec::new(),
@@ -164,7 +165,9 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
         }
         (LiftBlocker::Stop, _) => "lifts ALL STOP",
         (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
-        (LiftBlocker::Misread, _) => "ignores the finding and does not wait for the hosts",
+        (LiftBlocker::Misread | LiftBlocker::Unloadable, _) => {
+            "ignores the finding and does not wait for the hosts"
+        }
         (LiftBlocker::Canaries, _) => {
             "continues without a canary (hosts still wait for a known canary until it is back online or \
              drained)"

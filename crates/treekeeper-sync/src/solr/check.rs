@@ -3,18 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::follow_up::Reload;
-use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable};
+use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
-use super::documents::is_schema;
+use super::documents::{Documents, is_schema};
 use super::files::Files;
 use super::handlers::HandlerTests;
 use super::large_files::LargeFile;
 use super::layout::CONFIG_FILE;
 use super::probe::{Baseline, Probe};
-use super::schema::SchemaCheck;
+use super::rules::CheckRules;
+use super::schema::{LoadCheck, SchemaCheck};
 use super::xml::FileSet;
 use crate::plan::Plan;
 
@@ -31,7 +32,7 @@ pub struct PlanEffect {
     /// The reloads that are owed once the plan is applied.
     pub owed: Vec<Reload>,
     pub rewrites: Vec<Rewrite>,
-    /// The comparisons of the configsets that are in use.
+    /// The comparisons of the configsets that are in use, and the faults of all.
     pub schemas: Vec<SchemaCheck>,
     /// The search handlers to try before the write.
     pub probes: Vec<Probe>,
@@ -48,34 +49,6 @@ pub struct PlanEffect {
     collections: BTreeMap<ZnodePath, Vec<String>>,
     /// The changes that Solr may not load; safe to print.
     pub warnings: Vec<String>,
-}
-
-/// The terms on which a plan is checked.
-pub struct CheckRules<'a> {
-    /// The generation of the cluster's state.
-    pub generation: u64,
-    /// The names of the configsets that may lose essential files.
-    pub removable: &'a [String],
-    /// Whether treekeeper reloads the collections.
-    pub automatic: bool,
-    /// Whether the plan is a rollback or a restore.
-    pub goes_back: bool,
-    /// Whether the plan only reverts drift.
-    pub is_repair: bool,
-    /// The names of the configsets whose indexes may break.
-    pub reindexed: Vec<String>,
-    /// The last commit that Solr has loaded, if that is not the deployed one.
-    pub last_loaded: Option<&'a DesiredTree>,
-    /// The znodes that hold decrypted data.
-    pub secret: &'a SecretPaths,
-}
-
-impl CheckRules<'_> {
-    fn allows_reindex(&self, configset: &ZnodePath) -> bool {
-        self.reindexed
-            .iter()
-            .any(|name| name == configset.name() || name == configset.as_str())
-    }
 }
 
 /// The znodes that the check of a plan needs.
@@ -122,7 +95,6 @@ impl ChangedConfigsets {
     pub fn effect(self, live: &LiveTree, read: &Znodes, rules: &CheckRules<'_>) -> PlanEffect {
         let CheckRules {
             generation,
-            removable,
             automatic,
             goes_back,
             ..
@@ -152,6 +124,12 @@ impl ChangedConfigsets {
             }
 
             let is_used = users != ConfigsetUsers::default();
+            if !is_used {
+                let before = files.version(FileSet::of_live(files.live, &path));
+                effect
+                    .schemas
+                    .extend(only_faults(&path, [&before, &files.planned], rules));
+            }
             // Other applications also use the name `configs`.
             if !is_used && !files.planned.has(CONFIG_FILE) {
                 continue;
@@ -170,7 +148,7 @@ impl ChangedConfigsets {
 
             // Deleting an essential file breaks the configset, unless the operator has allowed it. Except in
             // a rollback or restore, so does deleting the managed schema that Solr made from `schema.xml`.
-            let is_removable = removable.iter().any(|name| name == path.name());
+            let is_removable = rules.allows_removal(&path);
             let converts_again = !is_removable && !goes_back && files.reverts_conversion();
             if let Some(loses) = files
                 .loss()
@@ -186,7 +164,10 @@ impl ChangedConfigsets {
                 continue;
             }
 
-            let schema = compare(&files, &users, rules);
+            let mut schema = compare(&files, &users, rules);
+            if let Some(load) = &mut schema.load {
+                load.is_reloaded = automatic && cloud.users(&path).any(|user| !user.is_read_only);
+            }
             effect.add_needed(&path, cloud, rules);
             if automatic {
                 effect.add_owed(&schema, cloud, rules);
@@ -211,20 +192,19 @@ impl ChangedConfigsets {
                 .map(|tree| FileSet::of_desired(tree, path))
                 .unwrap_or_default();
             let after = FileSet::of_desired(desired, path);
-            // A mount that does not trim can lay a schema over a configset that git lacks.
-            let is_configset = |files: &FileSet| {
-                files.0.contains_key(CONFIG_FILE) || files.0.values().any(|data| is_schema(data))
-            };
-            if loses.is_some() {
+            let [before, after] = [before, after].map(|files| Documents::of(files, []));
+            let versions = [&before, &after];
+
+            let exists = live.find(&path.join(CONFIG_FILE)).is_some() || is_configset(&before);
+            if !exists || loses.is_some() {
+                checks.extend(only_faults(path, versions, rules));
                 continue;
             }
-            if live.find(&path.join(CONFIG_FILE)).is_some() || is_configset(&before) {
-                let mut check = SchemaCheck::new(path, &before, &after, rules.secret);
-                check.is_allowed = rules.allows_reindex(path);
-                checks.push(check);
-            } else if is_configset(&after) {
-                checks.push(SchemaCheck::of_added(path, &after, rules.secret));
-            }
+            let users = ConfigsetUsers::default();
+            let mut check = SchemaCheck::of(path, versions, &users, rules.secret);
+            check.load = LoadCheck::of(path, versions, &users, rules);
+            check.is_allowed = rules.allows_reindex(path);
+            checks.push(check);
         }
         checks
     }
@@ -445,23 +425,33 @@ fn parent_of_created(configset: &Configset, live: &LiveTree) -> Option<ZnodePath
     }
 }
 
+/// Returns whether files are Solr's. A mount that does not trim can lay a schema over a configset that git lacks.
+fn is_configset(documents: &Documents) -> bool {
+    documents.has(CONFIG_FILE) || documents.files.0.values().any(|data| is_schema(data))
+}
+
+/// Returns the check of a configset without known collections, if the plan leaves faults in it.
+fn only_faults(path: &ZnodePath, versions: [&Documents; 2], rules: &CheckRules<'_>) -> Option<SchemaCheck> {
+    if !versions.into_iter().any(is_configset) {
+        return None;
+    }
+    let mut check = SchemaCheck::uncompared(path);
+    check.load = Some(LoadCheck::of(path, versions, &ConfigsetUsers::default(), rules)?);
+    Some(check)
+}
+
 /// Compares a live configset with the planned one, and decides whether its findings can block.
 fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) -> SchemaCheck {
     let path = &files.configset.path;
 
-    let since = |before: FileSet| {
-        SchemaCheck::of(
-            path,
-            [&files.version(before), &files.planned],
-            users,
-            rules.secret,
-        )
-    };
+    let since = |before: &Documents| SchemaCheck::of(path, [before, &files.planned], users, rules.secret);
     let returns = rules
         .last_loaded
-        .is_some_and(|loaded| since(FileSet::of_desired(loaded, path)).keeps_every_index());
-    let mut check = since(FileSet::of_live(files.live, path));
+        .is_some_and(|loaded| since(&files.version(FileSet::of_desired(loaded, path))).keeps_every_index());
+    let live = files.version(FileSet::of_live(files.live, path));
+    let mut check = since(&live);
 
+    check.load = LoadCheck::of(path, [&live, &files.planned], users, rules);
     check.may_block = !(rules.goes_back || rules.is_repair || returns);
     check.is_allowed = rules.allows_reindex(path);
     check

@@ -56,11 +56,22 @@ impl<'a> SolrConfig<'a> {
 
     /// Returns the schema that Solr reads; `None` if that is uncertain, or if Solr has yet to convert it.
     pub fn schema_in_use(&self) -> Option<&str> {
-        let mut settings = self.enabled("schemaFactory").flat_map(Element::descendants);
-        if settings.any(|it| !it.variables.is_empty() && it.key() != "mutable") {
+        if !self.has_known_schema_factory() {
             return None;
         }
         self.selected_schema()
+    }
+
+    /// Returns whether no `${property}`, custom class or unknown part can select another schema.
+    pub fn has_known_schema_factory(&self) -> bool {
+        let Some(factory) = self.enabled("schemaFactory").next() else {
+            return self.xml.gaps.is_empty();
+        };
+        let mut settings = factory.descendants();
+        matches!(
+            factory.class(),
+            "ClassicIndexSchemaFactory" | "ManagedIndexSchemaFactory"
+        ) && settings.all(|it| it.variables.is_empty() || it.key() == "mutable")
     }
 
     /// Returns the schema that Solr reads, or else the one that it most likely reads or converts.

@@ -243,7 +243,7 @@ impl<'a> Loader<'a> {
                 name: next.name,
                 attributes: next.attributes,
                 text: next.text.trim().to_owned(),
-                is_padded: next.text.trim() != next.text,
+                untrimmed: Some(next.text).filter(|text| text.trim() != text),
                 variables: BTreeMap::new(),
                 children: self.siblings(flat, next.children, source, depth + 1)?,
                 file,

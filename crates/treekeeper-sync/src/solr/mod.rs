@@ -30,6 +30,7 @@ mod probe;
 mod reload;
 mod response;
 mod round;
+mod rules;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -38,7 +39,7 @@ mod xml;
 pub use api::{Configsets, Nodes, Unanswered, core_status};
 pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
-pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
+pub use check::{ChangedConfigsets, PlanEffect, Reads, Znodes};
 pub use cloud::{Collection, SolrCloud};
 pub use configsets::{
     BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, SCHEMA_FILES, is_essential, named,
@@ -51,7 +52,9 @@ pub use misplaced::uncompared_schemas;
 pub use probe::{Baseline, Probe, REINDEX, baseline};
 pub use reload::{ReloadResults, reload};
 pub use response::Response;
+pub use rules::CheckRules;
 pub use schema::{
-    FindingKind, IndexQuery, Indexes, SchemaCheck, SchemaFinding, abridged, contradictions, read_indexes,
+    FindingKind, IndexQuery, Indexes, LoadCheck, SchemaCheck, SchemaFinding, abridged, contradictions,
+    read_indexes,
 };
 pub use xml::FileSet;

@@ -32,8 +32,8 @@ pub(super) struct Element {
     pub name: String,
     pub attributes: BTreeMap<String, String>,
     pub text: String,
-    /// Whether white space was trimmed from the text. Solr keeps it in parameters.
-    pub is_padded: bool,
+    /// The text as it is written, if white space was trimmed from it. Solr keeps that in parameters.
+    pub untrimmed: Option<String>,
     /// The values that have a `${property}`, as they are written, by attribute; the key of the text is empty.
     pub variables: BTreeMap<String, String>,
     pub children: Vec<Element>,

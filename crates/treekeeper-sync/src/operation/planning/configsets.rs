@@ -6,12 +6,13 @@ use std::mem::take;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Allowed, Intent, LiveTree, ZnodePath, printable};
 
+use super::misreadings;
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{Failure, Receipt};
+use crate::operation::{Failure, Receipt, ValidFiles};
 use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
     BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaFinding, abridged,
@@ -79,6 +80,9 @@ pub async fn check(
             for schema in &mut effect.schemas {
                 schema.assumes_index = operation.assumes_indexes;
             }
+            if operation.assumes_indexes {
+                block_introduced_faults(run, deployment, &mut effect).await?;
+            }
             return Ok(SolrCheck::new(effect, None, &mut run.receipt));
         };
 
@@ -98,10 +102,14 @@ pub async fn check(
     }
     run.receipt.note_once(effect.unused_note());
 
+    block_introduced_faults(run, deployment, &mut effect).await?;
+
     let mut indexes = None;
-    if operation.may_reload()
-        && let Some(mut query) = index_query(&effect)
-    {
+    let query = index_query(&effect);
+    if !operation.may_reload() {
+        // Only a commit is held to its indexes; `import` and `set` are not.
+        indexes = deployment.and(query).as_ref().map(Indexes::without_solr);
+    } else if let Some(mut query) = query {
         // A daemon that polls the same commit again may reuse Solr's recent answer.
         if operation.options.admission.is_poll && !progress.replans.needs_fresh_indexes {
             query.polled = deployment.map(|it| it.target.revision.clone());
@@ -109,6 +117,36 @@ pub async fn check(
         indexes = Some(run.shell.read_indexes(query).await?);
     }
     Ok(SolrCheck::new(effect, indexes.as_ref(), &mut run.receipt))
+}
+
+/// Makes the faults block that the commit introduces into its configsets.
+async fn block_introduced_faults(
+    run: &mut Run<'_>,
+    deployment: Option<Deployment<'_>>,
+    effect: &mut PlanEffect,
+) -> Result<(), End> {
+    let checks = Vec::from_iter(effect.schemas.iter_mut().filter_map(|it| it.load.as_mut()));
+    let candidates = Vec::from_iter(checks.iter().flat_map(|check| check.candidates()));
+    let Some(deployment) = deployment else {
+        return Ok(());
+    };
+    if candidates.is_empty() {
+        return Ok(());
+    }
+
+    let of_earlier = |earlier: &ValidFiles| {
+        Vec::from_iter(
+            checks
+                .iter()
+                .flat_map(|check| check.candidates_in(&earlier.desired)),
+        )
+    };
+    let verdicts = misreadings::introduced(run, deployment, &candidates, of_earlier).await?;
+    let mut verdicts = verdicts.into_iter();
+    for check in checks {
+        check.block(&mut verdicts);
+    }
+    Ok(())
 }
 
 fn goes_back(reading: &Reading<'_>) -> bool {
@@ -138,6 +176,7 @@ fn check_rules<'a>(
             it.cluster.current().as_ref() == Some(&it.target.revision) && !it.versions.is_other_meaning()
         }),
         reindexed,
+        desired: deployment.map(|it| &**it.desired),
         last_loaded: admission
             .last_loaded
             .as_ref()

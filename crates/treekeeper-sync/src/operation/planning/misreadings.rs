@@ -26,6 +26,10 @@ pub async fn check(run: &mut Run<'_>, deployment: Deployment<'_>, plan: &Plan) -
     let written = || plan.changes.iter().filter_map(|it| Some((it.path(), it.data()?)));
 
     let mut findings = validated.findings(desired, written(), secrets);
+    // Solr's check has already refused a malformed schema or configuration.
+    let is_refused = |path: &ZnodePath| run.receipt.schema_findings.iter().any(|it| it.blocks_file(path));
+    findings.retain(|it| it.code != Code::UNPARSABLE || !it.affects.path().is_some_and(is_refused));
+
     let mut blocks = vec![false; findings.len()];
     if findings.iter().any(|it| it.code.is_misreading()) {
         let paths: BTreeSet<&ZnodePath> = written().map(|(path, _)| path).collect();

@@ -157,7 +157,7 @@ impl Analyzer {
 }
 
 /// Returns one name for both spellings, such as `class="solr.StopFilterFactory"` and `name="stop"`.
-fn component_name(component: &Element) -> String {
+pub(super) fn component_name(component: &Element) -> String {
     let mut name = component
         .attribute("class")
         .or(component.attribute("name"))

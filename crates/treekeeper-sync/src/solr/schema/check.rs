@@ -7,12 +7,12 @@ use treekeeper_model::{Phrase, SecretPaths, SpanKind, ZnodePath, listed, printab
 
 use super::comparison::Comparison;
 use super::finding::{
-    Effect, FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange,
-    SchemaFinding,
+    FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange, SchemaFinding,
 };
 use super::index::Indexes;
+use super::load::LoadCheck;
 use super::resources::Resources;
-use super::{load, unjudged};
+use super::unjudged;
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
 use crate::solr::configsets::ConfigsetUsers;
@@ -31,16 +31,15 @@ pub struct SchemaCheck {
     pub users: ConfigsetUsers,
     /// Whether a change that breaks an index is refused.
     pub may_block: bool,
-    /// Whether such a change is refused although no index is known, as if one held every field. So is a configset
-    /// that Solr cannot load.
+    /// Whether such a change is refused although no index is known, as if one held every field.
     pub assumes_index: bool,
     /// Whether an override lifts that refusal.
     pub is_allowed: bool,
+    /// The faults for which Solr refuses or misreads the files, if there are any.
+    pub load: Option<LoadCheck>,
     /// The handlers of the collections whose configuration or schema has changed, by the files that they name.
     pub(in crate::solr) handlers: BTreeMap<OwnFiles, HandlerTests>,
     comparisons: Vec<Comparison>,
-    /// The new faults that keep Solr from loading the configset. A sync leaves them to Solr's own verdict.
-    load_faults: BTreeSet<SchemaChange>,
     /// The labels of the changes that no rule covers.
     unjudged: BTreeSet<String>,
     /// Whether a part of a schema is decrypted, so that findings must not quote it.
@@ -56,17 +55,22 @@ impl SchemaCheck {
         secret: &SecretPaths,
     ) -> SchemaCheck {
         let [before, after] = [before, after].map(|files| Documents::of(files.clone(), []));
-        let mut check = SchemaCheck::of(configset, [&before, &after], &ConfigsetUsers::default(), secret);
-        check.load_faults = load::new_faults([&before, &after], |file| secret.has(&path_of(configset, file)));
-        check
+        SchemaCheck::of(configset, [&before, &after], &ConfigsetUsers::default(), secret)
     }
 
-    /// Checks only whether Solr can load a configset that has no earlier version.
-    pub fn of_added(configset: &ZnodePath, files: &FileSet, secret: &SecretPaths) -> SchemaCheck {
+    /// Returns a check that compares nothing, for a configset that is new or that no collection uses.
+    pub(in crate::solr) fn uncompared(configset: &ZnodePath) -> SchemaCheck {
         SchemaCheck {
+            configset: configset.clone(),
+            users: ConfigsetUsers::default(),
+            may_block: false,
+            assumes_index: false,
+            is_allowed: false,
+            load: None,
+            handlers: BTreeMap::new(),
             comparisons: Vec::new(),
             unjudged: BTreeSet::new(),
-            ..SchemaCheck::new(configset, &FileSet::default(), files, secret)
+            is_secret: false,
         }
     }
 
@@ -78,16 +82,8 @@ impl SchemaCheck {
         secret: &SecretPaths,
     ) -> SchemaCheck {
         let mut check = SchemaCheck {
-            configset: configset.clone(),
             users: users.clone(),
-            may_block: false,
-            assumes_index: false,
-            is_allowed: false,
-            handlers: BTreeMap::new(),
-            comparisons: Vec::new(),
-            load_faults: BTreeSet::new(),
-            unjudged: BTreeSet::new(),
-            is_secret: false,
+            ..SchemaCheck::uncompared(configset)
         };
         let [before, after] = versions;
         let is_secret = |file: &str| secret.has(&path_of(configset, file));
@@ -153,15 +149,8 @@ impl SchemaCheck {
             }
         }
 
-        // A fault also explains why its field has changed, and why other parts cannot be judged.
-        let faulty: BTreeSet<&str> = self.load_faults.iter().map(|fault| &*fault.subject).collect();
-        if !faulty.is_empty() {
-            held.retain(|change, _| change.effect != Effect::Unknown && !faulty.contains(&*change.subject));
-            held.extend(
-                self.load_faults
-                    .iter()
-                    .map(|fault| (fault.clone(), Holders::default())),
-            );
+        if let Some(load) = &self.load {
+            held.retain(|change, _| !load.explains(change));
         }
 
         // Fields with the same effect, cause and holders share one finding.
@@ -176,8 +165,11 @@ impl SchemaCheck {
             }
         }
 
-        let unnamed = [Phrase::from("a collection of ").with(self.configset.name(), SpanKind::Name)];
         let mut findings = Vec::new();
+        if let Some(load) = &self.load {
+            let users = &self.users.collections;
+            findings = load.findings(users, &self.names_of(users));
+        }
         for (
             (
                 SchemaChange {
@@ -193,17 +185,8 @@ impl SchemaCheck {
         {
             let users = Vec::from_iter(holders.users.clone());
             let evidence = (indexes.is_some() && effect.depends_on_index()).then_some(&holders);
-            let named = Vec::from_iter(users.iter().cloned().map(Phrase::from));
-            let harm = effect.sentence(
-                fields.len(),
-                evidence,
-                if users.is_empty() { &unnamed } else { &named },
-            );
+            let harm = effect.sentence(fields.len(), evidence, &self.names_of(&users));
             let message = format!("{}: {cause}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
-            let is_unloadable = self
-                .load_faults
-                .iter()
-                .any(|fault| fault.cause == cause && fields.contains(&fault.subject));
             let breaks_index = (self.assumes_index || (self.may_block && !holders.is_empty()))
                 && !is_assumed
                 && effect.kind() == FindingKind::Index;
@@ -211,7 +194,8 @@ impl SchemaCheck {
                 configset: self.configset.as_str().to_owned(),
                 kind: effect.kind(),
                 is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
-                blocks: breaks_index || (self.assumes_index && is_unloadable),
+                is_solr_unconfigured: indexes.is_some_and(|it| it.is_solr_unconfigured),
+                blocks: breaks_index,
                 collections: evidence.map_or(users, Holders::all),
                 message: printable(&message).into_owned(),
                 harm,
@@ -224,8 +208,16 @@ impl SchemaCheck {
         findings
     }
 
+    /// Returns the phrases that stand for these collections, or for any collection if there are none.
+    fn names_of(&self, collections: &[String]) -> Vec<Phrase> {
+        if collections.is_empty() {
+            return vec![Phrase::from("a collection of ").with(self.configset.name(), SpanKind::Name)];
+        }
+        collections.iter().cloned().map(Phrase::from).collect()
+    }
+
     fn not_checked(&self) -> Option<SchemaFinding> {
-        if self.unjudged.is_empty() || !self.load_faults.is_empty() {
+        if self.unjudged.is_empty() || self.load.as_ref().is_some_and(LoadCheck::has_written_fault) {
             return None;
         }
         // Files come last, since a directory of templates can fill the line.
@@ -244,6 +236,7 @@ impl SchemaCheck {
             collections: self.users.collections.clone(),
             blocks: false,
             is_unconfirmed: false,
+            is_solr_unconfigured: false,
             message: printable(&message).into_owned(),
             harm: Phrase::default(),
             unused_allowances: Vec::new(),
@@ -253,7 +246,7 @@ impl SchemaCheck {
     /// Returns the note that added fields could not be checked against an index; safe to print.
     pub fn unchecked_note(&self, indexes: &Indexes) -> Option<String> {
         let added: BTreeSet<&str> = self.comparisons.iter().flat_map(Comparison::added).collect();
-        if added.is_empty() {
+        if added.is_empty() || indexes.is_solr_unconfigured {
             return None;
         }
         let (collection, why) = self

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::{Phrase, listed, phrase};
+use treekeeper_model::{Phrase, ZnodePath, listed, phrase};
 
 use crate::solr::xml::Element;
 
@@ -30,6 +30,9 @@ pub struct SchemaFinding {
     pub blocks: bool,
     /// Whether the collections are only listed because their indexes cannot be checked.
     pub is_unconfirmed: bool,
+    /// Whether the reason for that is that this machine has no `[solr]`.
+    #[serde(skip)]
+    pub is_solr_unconfigured: bool,
     /// The whole finding in words.
     pub message: String,
     /// The end of the message, which says what would happen. Its only name is that of the configset.
@@ -81,6 +84,7 @@ pub(super) enum Effect {
     Misreads,
     DropsDocuments,
     FailsToLoad,
+    MisreadsFile,
     RefusesUpdates,
     ErasesValues,
     NeedsReindex,
@@ -116,6 +120,16 @@ impl SchemaFinding {
     /// Returns whether the finding blocks, and a reindex would resolve it.
     pub fn breaks_index(&self) -> bool {
         self.blocks && self.kind == FindingKind::Index
+    }
+
+    /// Returns whether the finding blocks for a fault of the file at this znode.
+    pub fn blocks_file(&self, path: &ZnodePath) -> bool {
+        let configset = &self.configset;
+        self.blocks
+            && self
+                .fields
+                .iter()
+                .any(|file| path.as_str() == format!("{configset}/{file}"))
     }
 
     /// Returns whether this is the note that names the changes which no rule covers.
@@ -184,9 +198,11 @@ impl Effect {
             | Effect::RefusesText
             | Effect::ErasesValues
             | Effect::BreaksSorting => FindingKind::Clients,
-            Effect::DropsDocuments | Effect::FailsToLoad | Effect::RefusesUpdates | Effect::Contradicts => {
-                FindingKind::Contradiction
-            }
+            Effect::DropsDocuments
+            | Effect::FailsToLoad
+            | Effect::MisreadsFile
+            | Effect::RefusesUpdates
+            | Effect::Contradicts => FindingKind::Contradiction,
             Effect::Unknown => FindingKind::Unknown,
         }
     }
@@ -251,6 +267,7 @@ impl Effect {
             }
             Effect::RefusesUpdates => return phrase!("{} would refuse documents", names),
             Effect::FailsToLoad => return phrase!("Solr would fail to load {}", names),
+            Effect::MisreadsFile => return phrase!("Solr would misread {} in {}", them, names),
             Effect::BreaksSorting => {
                 return phrase!("Sorting and faceting on {} would fail in {}", them, names);
             }

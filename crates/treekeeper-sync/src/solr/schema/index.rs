@@ -41,6 +41,8 @@ pub struct Indexes {
     pub limits: Vec<NodeLimit>,
     /// Whether an earlier answer is repeated. That can keep a sync blocked, but never permits a write.
     pub is_repeated: bool,
+    /// Whether Solr was not asked, because this machine has no `[solr]`.
+    pub(super) is_solr_unconfigured: bool,
 }
 
 /// The segments of the leaders of one collection.
@@ -114,6 +116,17 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
 }
 
 impl Indexes {
+    /// Returns the answer for a machine without `[solr]`, where each index may hold any field.
+    pub fn without_solr(query: &IndexQuery) -> Indexes {
+        let unknown = Index::unknown("the machine configuration has no [solr]".to_owned());
+        let collections = query.collections.iter();
+        Indexes {
+            by_collection: collections.map(|name| (name.clone(), unknown.clone())).collect(),
+            is_solr_unconfigured: true,
+            ..Indexes::default()
+        }
+    }
+
     /// Returns whether Solr has listed all segments.
     pub fn is_complete(&self) -> bool {
         self.by_collection.values().all(|index| index.gap.is_none())

@@ -2,7 +2,7 @@
 //!
 //! `definition` reads a schema into the effective properties of its fields, and `changes` compares two of them.
 //! `contradictions` finds what one version shows to be wrong, and `unjudged` names every change that no rule covers.
-//! `load` has the faults that fail a review.
+//! `load` has the faults for which Solr refuses or misreads the files.
 //! `check` turns all that into findings, with the help of the collections' segments if Solr can be asked.
 
 mod analyzer;
@@ -28,4 +28,5 @@ mod validate;
 pub use check::SchemaCheck;
 pub use finding::{FindingKind, SchemaFinding, abridged};
 pub use index::{IndexQuery, Indexes, read_indexes};
+pub use load::LoadCheck;
 pub use validate::contradictions;

@@ -54,7 +54,7 @@ impl Parameters {
         let value = digest((
             values.all.len(),
             whole(parameter),
-            name == "df" && parameter.is_padded,
+            name == "df" && parameter.untrimmed.is_some(),
         ));
         values.all.push(value);
         if is_plain && matches!(name, "fl" | "qf" | "pf") {

@@ -340,12 +340,28 @@ no  | <!--S--> => <field name='new' type='key' multivalued='true'/>
 no  | <!--S--> => <dynamicField name='*_x' type='key' default='x'/>
 no  | <!--S--> => <fieldType name='new' class='solr.TextField'/><field name='new' type='new' docValues='true'/>
 no  | <str name='df'>id</str> => <str name='df'>id</str><int name='rows'>ten</int>
+no  | <!--S--> => <field name='new' type='key' multiValue='true'/>
+no  | <!--S--> => <dynamicField name='*_x' type='key' shelf='x'/>
+no  | <!--S--> => <fieldType name='new' class='solr.IntPointField' precisionStep='8'/>
+no  | <!--S--> => <similarity class='solr.BM25SimilarityFactory'><float name='b'>0,7</float></similarity>
+no  | <!--C--> => <initParams path='/select'><lst name='defaults'><int name='rows'> 1</int></lst></initParams>
+no  | <!--C--> => <initParams path='/select'><arr name='x'><float>0,1</float></arr></initParams>
+no  | <!--C--> => <queryParser name='new' class='x' enable='false'><bool name='x'>flase</bool></queryParser>
+no  | <filterCache => <maxBooleanClauses> 10</maxBooleanClauses><filterCache
+no  | <updateLog/> => <updateLog/><autoCommit><maxTime>15s</maxTime></autoCommit>
+no  | <config> => <?xml version='1.0' encoding='UTF-16'?><config>
+no  | <config> => <?xml version='1.0' encoding='US-ASCII'?><!-- ö --><config>
 no  | <!--C--> => <query>
 no  | <!--C--> => <requestHandler name='/new'/>
 no  | <!--C--> => <requestHandler class='solr.SearchHandler'/>
 no  | <!--C--> => <searchComponent name='new'/>
 no  | <!--C--> => <searchComponent class='solr.TermsComponent'/>
 yes | <!--C--> => <requestHandler name='/new' class='solr.SearchHandler' enable='false'/>
+yes | <!--C--> => <initParams path='/select'><float name='x'> 1f </float><bool name='y'>Yes </bool></initParams>
+yes | <!--C--> => <initParams path='/select'><arr name='x'><arr><int>ten</int></arr></arr></initParams>
+yes | <!--C--> => <int name='x'>ten</int>
+yes | <config> => <?xml version='1.0' encoding='ISO-8859-1'?><!-- ö --><config>
+yes | <!--S--> => <field name='new' type='key' xml:lang='en' large='flase'/>
 yes | <!--S--> => <types><field name='new' type='strng'/></types>
 yes | <!--S--> => <dynamicField name='*' type='key'/>
 yes | <!--S--> => <copyField source='s*' dest='all'/>
@@ -371,7 +387,8 @@ fn check_loads(version: &'static str) {
         let review = shop
             .treekeeper
             .run_in(&shop.repository.path(), &["plan", "--base", "HEAD~", "--check"]);
-        shop.treekeeper.run(&["sync"]).expect(0);
+        let forced = ["sync", "--force", "--allow-reindex", "shop"];
+        shop.treekeeper.run(&forced).expect(0);
         let reloaded = solr.try_ask("admin/collections?action=RELOAD&name=products", "");
 
         let loads = expected.trim() == "yes";

@@ -33,7 +33,7 @@ pub(super) fn verdict(blockers: &[Blocker]) -> String {
 
     let mut causes = Vec::new();
     for (harm, mut configsets) in [
-        ("Solr could not load", unloadable),
+        ("Solr would refuse or misread", unloadable),
         ("a schema change would break the index of", broken),
     ] {
         configsets.dedup();

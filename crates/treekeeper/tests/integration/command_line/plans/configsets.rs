@@ -103,6 +103,14 @@ fn check_refuses_a_configset_that_solr_cannot_load() {
         [&format!("{SCHEMA}\n>>>>>>> main"), CONFIG],
         ["", CONFIG],
         [SCHEMA, "<config>\n<query></config>"],
+        [
+            &with("<field name='tags' type='string' multiValue='true'/>"),
+            CONFIG,
+        ],
+        [
+            SCHEMA,
+            "<config><initParams><float name='tie'>0,1</float></initParams></config>",
+        ],
     ] {
         let request = edited(
             "[[allow]]\nreindex = 'shop'\nreason = 'any'\n",
@@ -120,6 +128,8 @@ fn check_refuses_a_configset_that_solr_cannot_load() {
     ["schema.xml: not well-formed XML at line 4. Solr would fail to load a collection of shop."]
     ["schema.xml: not well-formed XML at line 1. Solr would fail to load a collection of shop."]
     ["solrconfig.xml: not well-formed XML at line 2. Solr would fail to load a collection of shop."]
+    ["tags: defined with multiValue instead of multiValued. Solr would fail to load a collection of shop."]
+    ["tie: not a number such as 0.5. Solr would fail to load a collection of shop."]
     "#);
 }
 
@@ -177,6 +187,18 @@ fn added_configset_must_load_unless_the_base_has_its_files() {
             .printed("--check", 0)
             .contains("warning: shelf: of the undefined type")
     );
+}
+
+#[test]
+fn check_refuses_a_deleted_schema_unless_its_configset_goes_too() {
+    let settings = mount("/configs", "solr").replace("trim = false", "");
+    let kept = [("treekeeper.toml", &*settings), ("solr/till/schema.xml", SCHEMA)];
+    let config = [&kept[..], &[("solr/shop/solrconfig.xml", CONFIG)]].concat();
+    let whole = [&config[..], &[("solr/shop/schema.xml", SCHEMA)]].concat();
+
+    let request = PullRequest::new(&whole, &config);
+    assert!(request.printed("--check", 3).contains("schema.xml: deleted"));
+    PullRequest::new(&whole, &kept).plan("--check").expect(0);
 }
 
 #[test]

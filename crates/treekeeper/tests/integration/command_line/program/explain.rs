@@ -129,7 +129,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1032  other-branch      the repository's HEAD is not the cluster's branch (exit code 3)
     TK1033  solr-buffer       a file is too large for a Solr node (exit code 3)
     TK1034  skipped-file      a deployed file is skipped now (exit code 3)
-    TK1035  unloadable        Solr could not load a configset (exit code 3)
+    TK1035  unloadable        Solr would refuse or misread a configset (exit code 3)
     TK1037  restored          ZooKeeper was restored from an older copy (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");

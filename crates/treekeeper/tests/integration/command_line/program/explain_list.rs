@@ -102,7 +102,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1032  other-branch             the repository's HEAD is not the cluster's branch (exit code 3)
     TK1033  solr-buffer              a file is too large for a Solr node (exit code 3)
     TK1034  skipped-file             a deployed file is skipped now (exit code 3)
-    TK1035  unloadable               Solr could not load a configset (exit code 3)
+    TK1035  unloadable               Solr would refuse or misread a configset (exit code 3)
     TK1036  paused                   a pause holds this sync (exit code 10)
     TK1037  restored                 ZooKeeper was restored from an older copy (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)

@@ -95,7 +95,8 @@ fn a_configset_in_use_keeps_its_config_and_a_schema() {
 #[test]
 fn custom_schema_name_from_solrconfig_is_recognized() {
     let solr = Solr::with_products();
-    let text = r#"<config><str name="managedSchemaResourceName">fields.xml</str></config>"#;
+    let text = r#"<config><schemaFactory class="ManagedIndexSchemaFactory">
+                  <str name="managedSchemaResourceName">fields.xml</str></schemaFactory></config>"#;
     solr.sync(&[(CONFIG.0, text), ("c/shop/fields.xml", "<schema/>")]);
     assert_snapshot!(solr.refusal(&[(CONFIG.0, text)]), @"the plan leaves /configs/shop without a schema, and Solr uses this configset for the collection products");
 }

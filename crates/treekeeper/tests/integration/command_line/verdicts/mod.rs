@@ -9,6 +9,7 @@ mod retry;
 mod rollbacks;
 pub(super) mod solr;
 mod solr_collections;
+mod solr_faults;
 mod solr_files;
 pub(super) mod solr_owed;
 mod solr_schema;

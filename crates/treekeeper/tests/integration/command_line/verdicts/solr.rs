@@ -219,7 +219,7 @@ fn any_edit_of_a_refused_configset_is_judged_by_solr_again() {
         shop.commit("bad", BAD);
         shop.run("sync --cluster dev").expect(9);
 
-        let beside = shop.commit("beside", &format!("{BAD}\n<more/>"));
+        let beside = shop.commit("beside", &format!("{BAD}\n<!-- more -->"));
         shop.run("sync --cluster dev").expect(9);
         assert_eq!(shop.verdict(&beside), "failed");
     }

@@ -109,8 +109,8 @@ fn solr_outage_blocks_schema_changes_except_a_revert_to_the_loaded_schema() {
     shop.fixture.configure("");
     commit_schema(&shop, "Double", "");
     assert!(
-        shop.said("sync --outside-stages --adopt", 0)
-            .contains("warning: price: Int -> Double. If shop holds")
+        shop.said("sync --outside-stages --adopt", 3)
+            .contains("refused[TK1031]: price: Int -> Double. If shop holds")
     );
 }
 

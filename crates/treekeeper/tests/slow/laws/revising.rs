@@ -215,6 +215,8 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
                 encrypted,
                 on_drift,
                 allowances,
+                expanded_bytes: _,
+                misreadings: _,
             } = &*desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(

@@ -48,6 +48,13 @@ public class Shop implements SmartLifecycle {
 }
 "#;
 
+const GATEWAY: &str = r"package example;
+@org.springframework.boot.autoconfigure.SpringBootApplication
+public class Gate {
+    public static void main(String[] arguments) { org.springframework.boot.SpringApplication.run(Gate.class); }
+}
+";
+
 fn succeed(directory: &Path, script: &str) {
     let output = Command::new("bash")
         .args(["-ec", script])
@@ -159,6 +166,60 @@ fn trial_waits_for_the_beans_of_a_boot_3_service() {
 #[test]
 fn trial_waits_for_the_beans_of_a_boot_4_service() {
     check("4.0.10", "2025.1.1");
+}
+
+/// Runs the trial of a Gateway of this `stack`, with a valid route and with each kind of invalid one.
+fn check_gateway(boot: &str, cloud: &str, stack: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let pom = fs::read_to_string(root().join("examples/spring/pom.xml")).unwrap();
+    let (before, after) = pom.split_once("spring-boot-starter-web").unwrap();
+    let (before, between) = before.rsplit_once("org.springframework.boot").unwrap();
+    let pom = format!(
+        "{before}org.springframework.cloud{between}spring-cloud-starter-gateway-server-{stack}{after}"
+    );
+    fs::write(
+        directory.join("pom.xml"),
+        pom.replace("3.5.16", boot).replace("2025.0.0", cloud),
+    )
+    .unwrap();
+    fs::write(directory.join("Gate.java"), GATEWAY).unwrap();
+    succeed(
+        directory,
+        "mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory=lib
+         javac -proc:none -cp 'lib/*' -d classes Gate.java",
+    );
+
+    let route = format!("-Dspring.cloud.gateway.server.{stack}.routes[0]");
+    for (predicate, filter, is_valid) in [
+        ("Path=/shop/**", "StripPrefix=1", true),
+        ("Paht=/hunter2/**", "StripPrefix=1", false),
+        ("Path=/shop/**", "StripPrefix=hunter2", false),
+    ] {
+        let command = format!(
+            "java -XX:TieredStopAtLevel=1 -cp classes:lib/* -Dspring.cloud.zookeeper.enabled=false \
+             -Dspring.cloud.zookeeper.config.enabled=false {route}.id=shop {route}.uri=http://127.0.0.1:1 \
+             {route}.predicates[0]={predicate} {route}.filters[0]={filter} example.Gate"
+        );
+        let output = trial(directory, &command);
+        let reason = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(
+            output.status.success(),
+            is_valid,
+            "{predicate} {filter}: {output:?}"
+        );
+        assert!(!reason.contains("hunter2"), "{reason}");
+        if stack == "webflux" && !is_valid {
+            assert_eq!(reason, "the gateway cannot build routes[0]\n");
+        }
+    }
+}
+
+#[test]
+fn trial_fails_for_a_gateway_whose_routes_cannot_be_built() {
+    check_gateway("3.5.16", "2025.0.0", "webflux");
+    check_gateway("3.5.16", "2025.0.0", "webmvc");
+    check_gateway("4.0.10", "2025.1.1", "webflux");
 }
 
 #[test]

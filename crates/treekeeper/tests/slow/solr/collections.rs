@@ -197,6 +197,27 @@ fn script_accepts_a_harmless_change_to_unusual_configsets() {
 }
 
 #[test]
+fn script_fails_unless_its_queries_find_their_hits() {
+    let fixture = example();
+    edit(&fixture, "stopwords.txt", "with", "with\nsofa");
+    try_change(&fixture, SOLR_10, 1, "products has 0 hits for sofa, instead of 2");
+
+    let queries = fixture.repository.path().join("queries.txt");
+    for (text, words) in [
+        ("# none\nproducts 0 sofa\n", "no query that expects a hit"),
+        (
+            "products sofa\n",
+            "needs a collection, a number of hits and a query",
+        ),
+    ] {
+        fs::write(&queries, text).unwrap();
+        try_change(&fixture, SOLR_10, 1, words);
+    }
+    fs::remove_file(queries).unwrap();
+    try_change(&fixture, SOLR_10, 1, "queries.txt is missing");
+}
+
+#[test]
 fn script_fails_on_a_misspelled_lazy_handler_class() {
     for (path, class, code, words) in [
         ("/terms", "SearchHandler", 9, "/terms now responds with 500"),

@@ -40,9 +40,7 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
             show_deployed_values(Arc::make_mut(plan), snapshot, repository, &shell.rules);
         }
         // Git knows where missing files were moved, and which added files no mount covers.
-        if let Ok(mirror) = repository.mirror() {
-            annotate(&mut receipt, mirror);
-        }
+        annotate(&mut receipt, repository, &shell.rules);
     }
     receipt
 }

@@ -2,23 +2,32 @@
 
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{ClusterVersion, Revision};
-use treekeeper_sources::layer::unmounted_warning;
+use treekeeper_sources::layer::{Rules, unmounted_warning};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 
 use super::mounts::within;
+use super::{RepositorySource, without_effect};
 use crate::git::{EntryChange, Mirror};
 
 /// Returns whether [`annotate`] has anything to look up.
 pub(super) fn needs_annotation(receipt: &Receipt) -> bool {
     let has_lost_files =
         receipt.sources.is_empty() && matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Planned);
-    receipt.revision.is_some() && (has_lost_files || is_change_with_mounts(receipt))
+    let is_change = is_change_with_mounts(receipt) || without_effect::compared_commits(receipt).is_some();
+    receipt.revision.is_some() && (has_lost_files || is_change)
 }
 
-/// Adds where lost files went, and warns of added files that no mount covers.
-pub(super) fn annotate(receipt: &mut Receipt, mirror: &Mirror) {
-    let Some(revision) = receipt.revision.clone() else {
+/// Adds where lost files went, and names added files that no mount covers and changed files without an effect.
+pub(super) fn annotate(receipt: &mut Receipt, source: &mut RepositorySource, rules: &Rules) {
+    if let Err(failure) = without_effect::name_files(receipt, source, rules) {
+        tracing::debug!(
+            "cannot find the changed files without an effect: {}",
+            failure.message
+        );
+    }
+
+    let (Some(revision), Ok(mirror)) = (receipt.revision.clone(), source.mirror()) else {
         return;
     };
 

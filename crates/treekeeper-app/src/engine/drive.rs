@@ -65,6 +65,7 @@ pub async fn drive(
         expected_children: Arc::default(),
         desired: None,
         fetched: None,
+        rules: Arc::default(),
         restricted: Vec::new(),
         last_reading: LastReading::default(),
         is_cleaning_up: false,
@@ -114,6 +115,8 @@ struct Driver<'a> {
     desired: Option<DesiredTree>,
     /// The commit to deploy; the files of earlier ones are read too.
     fetched: Option<Revision>,
+    /// The rules with which that commit was read.
+    rules: Arc<Rules>,
     /// The new znodes that are not open to every client.
     restricted: Vec<Restricted>,
     last_reading: LastReading,
@@ -195,6 +198,9 @@ impl Driver<'_> {
         };
 
         let is_target = self.fetched.as_ref() == Some(&revision);
+        if is_target {
+            self.rules = Arc::clone(&rules);
+        }
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         // A cached tree saves starting the git thread. The lookup covers only the configured directory, which
         // `path` overrides.
@@ -289,8 +295,9 @@ impl Driver<'_> {
 
         if needs_annotation(receipt) {
             let mut copy = Box::new(receipt.clone());
+            let rules = Arc::clone(&self.rules);
             let annotating = git.run(move |source| {
-                annotate(&mut copy, source.mirror()?);
+                annotate(&mut copy, source, &rules);
                 Ok(copy)
             });
             if let Some(Ok(annotated)) = self.cancel.run_until_cancelled(annotating).await {

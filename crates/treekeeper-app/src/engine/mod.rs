@@ -18,6 +18,7 @@ mod decrypt;
 mod drive;
 mod early_fetch;
 mod edited_schemas;
+mod file_effects;
 mod file_values;
 mod git_failure;
 mod git_thread;
@@ -34,6 +35,7 @@ mod updates;
 mod validate_keys;
 mod validation;
 mod wildcards;
+mod without_effect;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::Revision;
@@ -54,6 +56,7 @@ pub use decrypt::{Decrypter, Decrypters};
 pub use drive::drive;
 pub use early_fetch::EarlyFetch;
 pub use edited_schemas::edited_schemas;
+pub use file_effects::{ChangedFile, ClusterFiles, Effect};
 pub use file_values::with_file_values;
 pub use git_failure::failure;
 pub use intervene::{intervene, intervene_on};
@@ -63,6 +66,7 @@ pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};
 pub use validation::{regular_file, schema_file};
+pub use without_effect::changes_to;
 
 /// Opens a session, and reports progress while connecting.
 ///

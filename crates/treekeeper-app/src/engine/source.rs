@@ -101,6 +101,15 @@ impl RepositorySource {
         &self.decrypters
     }
 
+    /// Returns the directories of the layers, the lowest first; the top of the repository is `.`.
+    pub(super) fn layers(&self) -> Vec<String> {
+        self.options.path.split(':').map(spelled).collect()
+    }
+
+    pub(super) fn limits(&self) -> &ReadLimits {
+        &self.limits
+    }
+
     /// Returns the handle that stops git.
     pub(super) fn halt(&self) -> &Halt {
         &self.options.halt

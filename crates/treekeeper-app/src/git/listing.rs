@@ -29,6 +29,11 @@ impl Entry {
         self.kind == EntryKind::File
     }
 
+    /// Returns whether two entries of commits have the same bytes.
+    pub fn has_same_contents(&self, other: &Entry) -> bool {
+        self.id == other.id
+    }
+
     /// Returns the name; empty if it isn't UTF-8, in which case the file is never read.
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.name).unwrap_or_default()

@@ -4,4 +4,5 @@
 pub mod grant;
 pub mod health_check;
 pub mod trees;
+pub mod unreceived;
 pub mod wait;

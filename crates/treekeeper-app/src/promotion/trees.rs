@@ -12,8 +12,9 @@ use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 use treekeeper_sync::plan::TreeDigest;
 
-use crate::engine;
+use crate::engine::{self, ChangedFile, ClusterFiles};
 use crate::problem::Problem;
+use crate::progress::Progress;
 use crate::repository::Repository;
 use crate::worker::blocking;
 
@@ -34,6 +35,34 @@ impl TreeReader {
             repository: repository.clone(),
             rules: Arc::new(rules.clone()),
         }
+    }
+
+    /// Returns whether another reader gets the same tree from every commit.
+    pub fn has_same_trees(&self, other: &TreeReader) -> bool {
+        self.repository.is_shared_with(&other.repository)
+    }
+
+    /// Returns the cluster's layers and mounts at `new`, and the effects of the files that differ from `old`.
+    ///
+    /// # Errors
+    /// A commit cannot be read, or the files of `new` have errors.
+    pub async fn changed_files(
+        self,
+        old: Revision,
+        new: Revision,
+    ) -> Result<(ClusterFiles, Vec<ChangedFile>), Problem> {
+        blocking(move || {
+            let mut source = self.repository.source(Some(new.as_str())).with_quick_fetch();
+            source.fetch(&KnownCommits::default())?;
+            let files = source
+                .read_desired(&new, &self.rules, &Progress::default())?
+                .map_err(|_| Problem::error("the commit's files have errors"))?;
+
+            let cluster = ClusterFiles::new(&mut source, &files.names, &files.mounts)?;
+            let changes = cluster.changes(&mut source, [&old, &new], &self.rules)?;
+            Ok((cluster, changes))
+        })
+        .await
     }
 
     /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.

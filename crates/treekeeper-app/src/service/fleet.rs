@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::{records, status};
 use treekeeper_core::observation::Records;
-use treekeeper_core::promotion::{Branch, ClusterHealth, Facts, Member, Unavailable};
+use treekeeper_core::promotion::{Branch, ClusterHealth, CommitRequest, Facts, Member, Unavailable};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
@@ -30,6 +30,7 @@ use crate::operate::hosts::host_rules;
 use crate::problem::Problem;
 use crate::promotion::grant::{check_stages, commit_named};
 use crate::promotion::trees::TreeReader;
+use crate::promotion::unreceived::unreceived_warning;
 use crate::repository::Repository;
 use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::settings::Settings;
@@ -354,6 +355,26 @@ async fn status(service: &ClusterService, cancel: &CancellationToken) -> Result<
         .await;
     connection.close().await;
     answer
+}
+
+/// Returns the warning about the files of an approval or a promotion that the previous stage never received.
+///
+/// # Errors
+/// Fails if a repository cannot be used.
+pub async fn unreceived(
+    fleet: &FleetSettings,
+    request: &CommitRequest,
+    facts: &Facts,
+) -> Result<Option<String>, Problem> {
+    let repositories = fleet.repositories()?;
+    let reader_of = |name: &str| {
+        let place = fleet.clusters.iter().position(|it| it.cluster_name() == name)?;
+        Some(TreeReader::new(
+            &repositories[place],
+            &fleet.clusters[place].rules(),
+        ))
+    };
+    Ok(unreceived_warning(request, facts, reader_of).await)
 }
 
 /// Plans a sync in the clusters of one stage, or in all of them, in the order of the stages. The preview of a

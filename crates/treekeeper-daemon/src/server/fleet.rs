@@ -201,20 +201,26 @@ impl RequestContext {
             },
         };
 
-        let mut plan = self.fleet.plan(is_wanted, &preview).await;
+        let facts = self.fleet.promoter.facts();
+        let request = match (planned.grant, planned.stage.as_deref(), &planned.commit) {
+            (Some(action), stage @ Some(_), Some(commit)) => {
+                let request = UnresolvedCommitRequest {
+                    action,
+                    stage,
+                    commit,
+                };
+                Some(request.resolved(&facts, "", None)?)
+            }
+            _ => None,
+        };
+        let unreceived = async { self.fleet.unreceived(request.as_ref()?, &facts).await };
+        let (mut plan, unreceived) = tokio::join!(self.fleet.plan(is_wanted, &preview), unreceived);
         plan.options.clone_from(&planned.options);
+        plan.unreceived = unreceived;
 
         // The preview of an approval or a promotion also tells whether it would be refused.
-        if let (Some(action), stage @ Some(_), Some(commit)) =
-            (planned.grant, planned.stage.as_deref(), &planned.commit)
-        {
+        if let Some(request) = request {
             let facts = self.fleet.promoter.facts();
-            let request = UnresolvedCommitRequest {
-                action,
-                stage,
-                commit,
-            }
-            .resolved(&facts, "", None)?;
             plan.refusal = ruling(&request, &facts)
                 .err()
                 .map(|problem| problem.message().to_owned());

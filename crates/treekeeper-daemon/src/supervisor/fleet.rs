@@ -9,6 +9,8 @@ use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant;
+use treekeeper_app::promotion::trees::TreeReader;
+use treekeeper_app::promotion::unreceived::unreceived_warning;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::runtime::Tokio;
 use treekeeper_app::service::fleet::folded;
@@ -221,6 +223,20 @@ impl Fleet {
                 .into_iter()
                 .map(|(name, place)| (name, answers[place].as_deref())),
         )
+    }
+
+    /// Returns the warning about the files of an approval or a promotion that the previous stage never received.
+    pub async fn unreceived(&self, request: &CommitRequest, facts: &Facts) -> Option<String> {
+        let reader_of = |name: &str| {
+            let settings = self.cluster(name)?.handle.settings.borrow();
+            Some(TreeReader::new(
+                &settings.repository,
+                &settings.syncer.policy.rules,
+            ))
+        };
+        let late = "cannot tell in time whether the previous stage received every changed file";
+        let warning = tokio::time::timeout(PLAN_MAX, unreceived_warning(request, facts, reader_of));
+        warning.await.unwrap_or_else(|_| Some(late.to_owned()))
     }
 
     fn cluster(&self, name: &str) -> Option<&Cluster> {

@@ -14,6 +14,7 @@ mod leaves;
 mod links;
 mod mounts;
 mod origin;
+mod overridden;
 mod refusal;
 #[cfg(test)]
 mod tests;
@@ -40,10 +41,12 @@ pub use links::dangling_links;
 pub use mounts::refusal::inside_submodule;
 pub use mounts::strays::{is_directory_file, is_stray};
 pub use mounts::{
-    DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountedFile, expand, export_files, mount,
-    mount_within, precedence_warnings, refused, select, unmounted_warning,
+    DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountSources, MountedFile, expand,
+    export_files, is_readme, mount, mount_within, precedence_warnings, refused, select, unmounted_files,
+    unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
+pub use overridden::{FileChange, LaterDefinitions, are_leaves_overridden};
 pub use vault::{Decrypt, Vault};
 
 /// The size limits of the combined tree of all files.

@@ -127,7 +127,9 @@ impl GrantArgs {
 
         if self.dry_run || (judged.is_ok() && !global.json) {
             let plan = block_on(async |cancel| {
-                fleet::plan(&settings, request.stage, &planned, Some(&facts), &cancel).await
+                let mut plan = fleet::plan(&settings, request.stage, &planned, Some(&facts), &cancel).await?;
+                plan.unreceived = fleet::unreceived(&settings, &request, &facts).await?;
+                Ok(plan)
             })?;
             // There is only one JSON reply, so the refusal replaces the plan.
             if self.dry_run && judged.is_err() && global.json {
@@ -266,8 +268,11 @@ fn store(
 
 fn show(plan: &FleetPlan, global: &Global) -> Result<(), Problem> {
     if global.json {
-        print_ok(plan)
-    } else {
-        print_text(&plan.text())
+        return print_ok(plan);
     }
+    print_text(&plan.text())?;
+    if let Some(warning) = &plan.unreceived {
+        say::warning(&printable(warning));
+    }
+    Ok(())
 }

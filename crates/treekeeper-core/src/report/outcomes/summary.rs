@@ -95,7 +95,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
             .or_else(|| not_compared(receipt).map(Line::Note)),
     );
 
-    if !matches!(receipt.outcome, Outcome::Applied | Outcome::InSync) {
+    if !receipt.outcome.is_success() {
         return lines;
     }
     // If the commit has the deployed tree, `same_tree` has already reported that.

@@ -279,6 +279,7 @@ impl MaskedPlan {
                 reasons::sentences(&it.receipt),
                 it.receipt.revision.clone(),
                 it.rest_lines(),
+                it.receipt.without_effect.clone(),
             )
         };
         self.plan.changes.len() == other.plan.changes.len()

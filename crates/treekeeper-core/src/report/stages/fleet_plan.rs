@@ -30,6 +30,9 @@ pub struct FleetPlan {
     /// The warnings of that action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The warning that the previous stage never received some of the files that the action would change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreceived: Option<String>,
 }
 
 /// Clusters with identical plans.
@@ -148,6 +151,8 @@ impl PlanGroup {
         let is_planned = plan.summary().is_some() && plan.failure().is_none();
         if is_planned {
             text.extend(plan.plan.allowed_notes().map(|note| note + "\n"));
+            let without_effect = plan.receipt.without_effect.iter();
+            text.extend(without_effect.map(|note| format!("note: {note}\n")));
             // Writing to a string cannot fail.
             let _ = plan.write_text(&mut text, treekeeper_sync::plan::Style::Plain, false);
         }

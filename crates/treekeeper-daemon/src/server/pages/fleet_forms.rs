@@ -204,7 +204,17 @@ impl FormPage {
         };
 
         let ids = admitted.iter().chain([commit]).map(Revision::to_string).collect();
-        let (plan, known) = tokio::join!(plan, commit::read(context, ids));
+        let unreceived = async {
+            let request = UnresolvedCommitRequest {
+                action: self.form.on_commit()?,
+                stage: self.stage.as_deref(),
+                commit: commit.as_str(),
+            };
+            let request = request.resolved(facts, "", None).ok()?;
+            context.fleet.unreceived(&request, facts).await
+        };
+        let (plan, unreceived, known) = tokio::join!(plan, unreceived, commit::read(context, ids));
+        self.warnings.extend(unreceived.map(Phrase::from));
         self.plan = plan;
         self.commit = Commit::new(commit.as_str(), &known);
         self.pipeline = Pipeline::of(&Offers::new(context, caller, facts), admitted, &known)

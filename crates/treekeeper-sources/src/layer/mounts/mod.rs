@@ -8,6 +8,7 @@ mod graft;
 mod names;
 mod precedence;
 pub(super) mod refusal;
+mod sources;
 pub(super) mod strays;
 #[cfg(test)]
 mod tests;
@@ -22,7 +23,8 @@ pub use export::{ExportedFiles, export_files};
 pub(super) use graft::plan_warnings;
 pub use graft::{mount, mount_within};
 pub use precedence::precedence_warnings;
-pub use unmounted::unmounted_warning;
+pub use sources::MountSources;
+pub use unmounted::{is_readme, unmounted_files, unmounted_warning};
 
 use treekeeper_model::{Layout, Mount, SharedBytes, check_name};
 

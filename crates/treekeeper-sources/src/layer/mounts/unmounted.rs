@@ -27,6 +27,36 @@ enum Coverage {
 /// Returns one warning for those `files` that lie beside a mounted file of their kind, beside a mounted configset, or
 /// in a `leaves` directory that skips them. `mounts` has each such directory, and the mounts of its files.
 pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a str>) -> Option<String> {
+    let (found, worst) = unmounted(mounts, files);
+    let found = Vec::from_iter(found.iter().map(|(_, shown)| shown.display()));
+    let advice = match worst {
+        Coverage::InSubdirectory => {
+            "to sync the files in subdirectories, set `recursive = true` in the [[mount]]"
+        }
+        Coverage::Misnamed => {
+            "add a [[mount]] for the files that you want to sync, or correct their extension"
+        }
+        _ => "add a [[mount]] for the files that you want to sync",
+    };
+    (!found.is_empty()).then(|| {
+        format!(
+            "no mount covers {}; {advice}",
+            printable(&listed(&found, NAMED_DETAILED_MAX))
+        )
+    })
+}
+
+/// Returns the files that [`unmounted_warning`] is about.
+pub fn unmounted_files<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
+    let (found, _) = unmounted(mounts, files);
+    found.into_iter().filter_map(|(file, _)| file.to_str()).collect()
+}
+
+/// Returns each unmounted file with the path to show for it, and the treatment that the advice should address.
+fn unmounted<'a>(
+    mounts: &[Mount],
+    files: impl Iterator<Item = &'a str>,
+) -> (Vec<(&'a Path, &'a Path)>, Coverage) {
     let mut by_source: BTreeMap<&Path, Vec<&Mount>> = BTreeMap::new();
     for mount in mounts {
         let from = if mount.from == "." { "" } else { &mount.from };
@@ -44,30 +74,16 @@ pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a s
         }
         worst = worst.max(coverage);
         if coverage >= Coverage::Skipped || kind(file).is_some_and(|kind| kinds.contains(&kind)) {
-            found.push(file.to_string_lossy());
+            found.push((file, file));
         } else if coverage == Coverage::Outside
             && file.ends_with("solrconfig.xml")
             && let Some(directory) = file.parent()
             && by_source.keys().any(|other| differ_in_one_name(other, directory))
         {
-            found.push(directory.to_string_lossy());
+            found.push((file, directory));
         }
     }
-    let advice = match worst {
-        Coverage::InSubdirectory => {
-            "to sync the files in subdirectories, set `recursive = true` in the [[mount]]"
-        }
-        Coverage::Misnamed => {
-            "add a [[mount]] for the files that you want to sync, or correct their extension"
-        }
-        _ => "add a [[mount]] for the files that you want to sync",
-    };
-    (!found.is_empty()).then(|| {
-        format!(
-            "no mount covers {}; {advice}",
-            printable(&listed(&found, NAMED_DETAILED_MAX))
-        )
-    })
+    (found, worst)
 }
 
 fn coverage(file: &Path, by_source: &BTreeMap<&Path, Vec<&Mount>>) -> Coverage {
@@ -110,7 +126,8 @@ fn kind(file: &Path) -> Option<(&Path, &str)> {
     Some((file.parent()?, format))
 }
 
-fn is_readme(name: &str) -> bool {
+/// Returns whether a file name is that of a README.
+pub fn is_readme(name: &str) -> bool {
     name.get(..6)
         .is_some_and(|start| start.eq_ignore_ascii_case("readme"))
 }

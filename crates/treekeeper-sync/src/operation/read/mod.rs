@@ -29,6 +29,7 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
     }
 
     run.receipt.from = cluster.version().ok();
+    run.receipt.last_synced = cluster.current();
     run.receipt.altered_by_hand = altered_by_hand(&cluster);
     if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
         run.receipt

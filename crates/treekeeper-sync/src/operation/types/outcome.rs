@@ -168,6 +168,8 @@ pub struct Receipt {
     pub is_overtaken: bool,
     /// The version in `/hosts` before the operation.
     pub from: Option<ClusterVersion>,
+    /// The last commit that was synced before the operation, which `/hosts` need not name.
+    pub last_synced: Option<Revision>,
     /// The plan, once it was made.
     pub plan: Option<Arc<Plan>>,
     /// The last write of each znode that the plan changes (`Mode::Plan` only).
@@ -227,6 +229,8 @@ pub struct Receipt {
     pub warnings: Vec<String>,
     /// Notes, which are less important than warnings.
     pub notes: Vec<String>,
+    /// The sentences about changed files that have no effect; each is also a warning or a note.
+    pub without_effect: Vec<String>,
     /// The znodes that a comparison's plan leaves to applications.
     pub owned: crate::plan::owned::OwnedDifferences,
     /// The reloads that Solr needs for the plan.

@@ -9,4 +9,5 @@ mod long_comments;
 pub(super) mod markdown;
 pub(super) mod saved_plans;
 pub(super) mod server_checks;
+mod without_effect;
 pub(super) mod worktree;

@@ -105,6 +105,54 @@ impl Shop {
     }
 }
 
+/// Returns the first block in a language after a text of a guide.
+fn block_after(guide: &str, text: &str, language: &str) -> String {
+    let page = fs::read_to_string(format!("{ROOT}/docs/adopt/{guide}")).unwrap();
+    let (_, rest) = page.split_once(text).unwrap();
+    let (_, rest) = rest.split_once(&format!("```{language}\n")).unwrap();
+    rest.split_once("```").unwrap().0.to_owned()
+}
+
+#[test]
+fn search_check_of_the_guide_fails_without_hits() {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::start(&connect, "");
+    solr.open_shop(1);
+    let with_solr = format!("solr.url = '{}'\n", solr.url());
+    let shop = Shop::adopt(&connect, |_| with_solr.clone());
+    let check = block_after("solr.md", "To check search results", "toml")
+        .replace("http://localhost:8983/solr", &solr.url())
+        .replace("curl", program("curl").to_str().unwrap());
+    shop.treekeeper.configure(&format!(
+        "{with_solr}{check}every = '1s'\nperiod = '1s'\nfailures = 2\ntimeout = '30s'\n"
+    ));
+
+    shop.edit("synonyms.txt", |text| text + "\ncouch, sofa\n");
+    assert!(shop.commit_and_sync().expect(0).stderr.contains("has passed"));
+    shop.edit("synonyms.txt", |text| text.replace("couch, sofa", "couch, soda"));
+    assert!(shop.commit_and_sync().expect(9).stderr.contains("health check"));
+    assert_eq!(solr.hits("couch"), Some(0));
+}
+
+#[test]
+fn solr_takes_the_include_and_the_property_of_the_layers_guide() {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::start(&connect, "");
+    solr.open_shop(1);
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    for (name, text) in [
+        ("solrconfig.xml", "Write `base/solr"),
+        ("caches.xml", "Dev replaces only"),
+    ] {
+        shop.edit(name, |_| block_after("layers.md", text, "xml"));
+    }
+    shop.commit_and_sync().expect(0);
+
+    let config = &solr.ask("products/config", "")["config"];
+    assert_eq!(config["query"]["filterCache"]["size"], "64");
+    assert_eq!(config["updateHandler"]["autoSoftCommit"]["maxTime"], 60000);
+}
+
 #[test]
 fn reload_survives_a_killed_sync_and_a_fix_recovers_a_failed_core() {
     let connect = Server::shared().chroot();

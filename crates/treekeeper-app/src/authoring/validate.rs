@@ -1,15 +1,18 @@
 //! Parses and merges tree files without a server, and reports all their errors and warnings.
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, Layers, Ownership, printable};
+use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, printable};
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
-use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, ExpandedMounts, Rules, Vault};
+use treekeeper_sources::layer::{
+    self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
+};
 use treekeeper_sources::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
 use treekeeper_sync::solr;
 
@@ -27,6 +30,8 @@ pub struct TreeFiles {
     settings: Vec<(Arc<SourceFile>, String)>,
     /// Files whose names resemble those of tree files, but that a sync doesn't read.
     unread: Vec<PathBuf>,
+    /// The directories that were named, relative to `directory`.
+    named_layers: Vec<PathBuf>,
     /// The directory of the files, if directories were named. Mounts are read from below it.
     directory: Option<PathBuf>,
     layers: Layers,
@@ -46,6 +51,7 @@ impl TreeFiles {
             files: Vec::new(),
             settings: Vec::new(),
             unread: Vec::new(),
+            named_layers: Vec::new(),
             directory: None,
             layers: Layers::default(),
             limits: limits.clone(),
@@ -68,6 +74,12 @@ impl TreeFiles {
                 for directory in paths {
                     let layer_directory = directory.strip_prefix(&common_root).unwrap_or(Path::new(""));
                     read.add_directory(directory, &layer_directory.to_string_lossy(), rules)?;
+                    read.named_layers.push(
+                        layer_directory
+                            .components()
+                            .filter(|it| *it != Component::CurDir)
+                            .collect(),
+                    );
                 }
                 read.layers = Layers::of(paths.iter().map(|path| name_of(path)).collect());
                 read.directory = Some(common_root);
@@ -216,6 +228,7 @@ impl TreeFiles {
                 &expanded.all,
                 self.committed.files.iter().map(String::as_str),
             ),
+            skipped_layers: self.skipped_layers(&expanded.all).iter().map(shown).collect(),
             files: self.files.len(),
             mounted,
             has_settings: !self.settings.is_empty(),
@@ -226,6 +239,29 @@ impl TreeFiles {
             warnings,
             unread: self.unread.iter().map(shown).collect(),
         })
+    }
+
+    /// Returns the directories inside the named ones whose tree files or repository file were not read.
+    fn skipped_layers(&self, mounts: &[Mount]) -> BTreeSet<PathBuf> {
+        let mounts = MountSources::new(mounts);
+        let is_skipped = |directory: &&Path| {
+            let around = self.named_layers.iter().filter(|it| directory.starts_with(it));
+            let Some(around) = around.max() else {
+                return false;
+            };
+            // If one layer in a directory was named, the others in it are those of other clusters.
+            let is_inside = |layer: &PathBuf| layer != around && layer.starts_with(around);
+            around != directory && !self.named_layers.iter().any(is_inside)
+        };
+
+        let files = self.committed.files.iter();
+        let files = files.filter(|file| git::is_layer_file(file.as_bytes()) && mounts.uses(file).is_empty());
+        let skipped = files
+            .filter_map(|file| Path::new(file).parent())
+            .filter(is_skipped);
+        let root = self.directory.as_deref().unwrap_or(Path::new(""));
+        let root = root.strip_prefix(".").unwrap_or(root);
+        skipped.map(|directory| root.join(directory)).collect()
     }
 
     /// Returns the files below a directory, as a commit would hold them.
@@ -394,6 +430,8 @@ pub struct ValidationResult {
     has_settings: bool,
     /// Whether there are mounts and no directory to read their files from.
     pub skips_mounts: bool,
+    /// The directories with tree files or a repository file that were not read; safe to print.
+    pub skipped_layers: Vec<String>,
     /// The desired tree. If there are diagnostics, it is good only for counting.
     pub desired: Option<DesiredTree>,
     /// The globs that the repository's settings protect.
@@ -419,6 +457,8 @@ impl ValidationResult {
             diagnostics: diagnostics::reports(&self.diagnostics, secrets),
             warnings: diagnostics::reports(&self.warnings, secrets),
             unread: self.unread.clone(),
+            skipped_layers: self.skipped_layers.clone(),
+            skips_mounts: self.skips_mounts,
             settings: self.has_settings.then(|| SETTINGS_FILE.to_owned()),
         }
     }

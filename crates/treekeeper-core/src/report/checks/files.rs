@@ -23,6 +23,12 @@ pub struct ValidationReport {
     pub warnings: Vec<DiagnosticReport>,
     /// Files whose names resemble those of tree files, but that a sync does not read.
     pub unread: Vec<String>,
+    /// Subdirectories with tree files or a repository file, which were not checked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped_layers: Vec<String>,
+    /// Whether the mounted files were not checked.
+    #[serde(skip)]
+    pub skips_mounts: bool,
     /// The name of the settings file, if there is one.
     #[serde(skip)]
     pub settings: Option<String>,
@@ -33,7 +39,7 @@ fn is_zero(number: &usize) -> bool {
 }
 
 impl ValidationReport {
-    /// Returns the sentence about valid files.
+    /// Returns the sentence about files without errors.
     pub fn sentence(&self) -> String {
         let protects = match &self.settings {
             None => String::new(),
@@ -44,6 +50,12 @@ impl ValidationReport {
             0 => String::new(),
             warnings => format!("; {}", counted(warnings, "warning")),
         };
+        if self.skips_mounts || !self.skipped_layers.is_empty() {
+            return format!(
+                "Partly checked: no errors in {}{protects}{warned}.",
+                self.contents()
+            );
+        }
         format!("Valid: {}{protects}{warned}.", self.contents())
     }
 

@@ -11,6 +11,7 @@ use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{diagnostics, sarif};
+use treekeeper_model::{CommandLine, NAMED_MAX, listed};
 use treekeeper_sources::treefile::Label;
 
 use crate::cli::global::Global;
@@ -71,6 +72,15 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     // Files that lie beside mounted ones but belong to no mount may be intended, so they only get a warning.
     if let Some(unmounted) = &verdict.unmounted {
         say::warning(unmounted);
+    }
+    if let Some(first) = verdict.skipped_layers.first() {
+        let command = CommandLine::new("validate").with_all(paths.iter().map(|path| path.display()));
+        let warning = format!(
+            "the files in {} were not checked; to check a layer, pass it after its base: `{}`",
+            listed(&verdict.skipped_layers, NAMED_MAX),
+            command.with(first)
+        );
+        say::warning(&warning);
     }
     match format {
         FormatArg::Json => {

@@ -386,3 +386,34 @@ fn validate_reads_the_layers_of_the_path_option() {
             .expect(status);
     }
 }
+
+#[test]
+fn validate_does_not_call_files_valid_after_skipping_a_layer() {
+    let repository = Repository::new();
+    repository.commit(&[
+        ("shop.zk", "/shop\n"),
+        (
+            "treekeeper.toml",
+            "[[mount]]\nat = '/raw'\nfrom = 'raw'\nlayout = 'files'\n",
+        ),
+        ("raw/data.zk", "mounted as data"),
+        ("envs/dev/shop.zk", "/shop\n  workers = 1\n"),
+        ("envs/prod/shop.zk", "/shop\n  workers =\n"),
+    ]);
+    let run = |arguments: &[&str]| {
+        Treekeeper::offline()
+            .run_in(&repository.path(), arguments)
+            .expect(0)
+    };
+
+    let output = run(&["validate"]);
+    assert_snapshot!(output.stderr + &output.stdout, @r"
+    warning: the files in envs/dev, envs/prod were not checked; to check a layer, pass it after its base: `treekeeper validate . envs/dev`
+    Partly checked: no errors in 1 file, 1 mount, 3 znodes.
+    ");
+    assert!(run(&["validate", "--json"]).stdout.contains("\"envs/prod\""));
+
+    let output = run(&["validate", ".", "envs/dev"]);
+    assert_snapshot!(output.stderr + &output.stdout, @"Valid: 2 files, 1 mount, 3 znodes.");
+    assert_snapshot!(run(&["validate", "shop.zk", "treekeeper.toml"]).stdout, @"Partly checked: no errors in 1 file, 1 mount, 1 znode.");
+}

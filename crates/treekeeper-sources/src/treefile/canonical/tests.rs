@@ -196,7 +196,10 @@ fn byte_order_marks_and_line_endings_do_not_affect_results() {
         let name = "t.zk".to_owned();
         let files = [Arc::new(SourceFile { name, bytes })];
         let (desired, mut found) = layer::read(&files, &Rules::default());
-        found.extend(crate::treefile::warnings(&files[0]));
+        found.extend(crate::treefile::warnings(
+            &files[0],
+            &Rules::default().secret_names,
+        ));
         let tree = desired.unwrap().tree;
         let nodes: Vec<_> = tree
             .walk()

@@ -216,11 +216,11 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
                 on_drift,
                 allowances,
                 expanded_bytes: _,
-                misreadings: _,
+                misreadings,
             } = &*desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {mounts:?} {directories:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {allowances:?} {nodes:?} {digest}"
+                "{names:?} {mounts:?} {directories:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {allowances:?} {misreadings:?} {nodes:?} {digest}"
             ))
         }
         other => Err(format!("{other:?}")),

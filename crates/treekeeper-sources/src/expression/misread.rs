@@ -96,7 +96,9 @@ impl MisreadKind {
             }
             MisreadKind::UnicodeEscape => {
                 let escape = part.unwrap_or("\\u00e9");
-                format!("{write} u'{escape}' or as the character; to keep the backslash, {write} \\{escape}")
+                format!(
+                    "{write} u'{escape}', or the character itself; to keep the backslash, {write} \\{escape}"
+                )
             }
             MisreadKind::SlashEscape => "write / alone; to keep the backslash, write \\\\/".to_owned(),
         }
@@ -106,7 +108,11 @@ impl MisreadKind {
 /// Returns the misread parts of a run of numbers and signs without blanks.
 fn misread_numbers(expression: &str, run: Range<usize>) -> Vec<MisreadPart> {
     let text = expression[run.clone()].trim_end_matches(',');
-    let before = expression[..run.start].trim_end();
+    // A telephone number may begin with a plus.
+    let before = expression[..run.start]
+        .strip_suffix('+')
+        .unwrap_or(&expression[..run.start])
+        .trim_end();
     let after = expression[run.start + text.len()..].trim_start();
     let part = |kind, start: usize, text: &str| MisreadPart {
         kind,
@@ -127,7 +133,12 @@ fn misread_numbers(expression: &str, run: Range<usize>) -> Vec<MisreadPart> {
     let mut start = run.start;
     for item in text.split(',') {
         if is_date(item) || (is_apart && is_dashed_text(item)) {
-            parts.push(part(MisreadKind::Arithmetic, start, item));
+            let plus = usize::from(is_apart && expression[..start].ends_with('+'));
+            parts.push(part(
+                MisreadKind::Arithmetic,
+                start - plus,
+                &expression[start - plus..start + item.len()],
+            ));
         }
         start += item.len() + 1;
     }
@@ -247,6 +258,7 @@ mod tests {
             "(2026-12)",
             "8080-8090",
             "555-0123",
+            "+1-555-123-4567",
             "1,000",
             "-12,500,000",
             "[1,000.50, 2,050]",
@@ -257,7 +269,23 @@ mod tests {
             "'''a\n\\/'''",
         ];
         let lines = expressions.map(|it| format!("{it:?}: {}\n", cures(it)));
-        insta::assert_snapshot!(lines.concat(), @"");
+        insta::assert_snapshot!(lines.concat(), @r#"
+        "2026-01-02": write '2026-01-02' with quotes
+        "2026-12-31  # the end": write '2026-12-31' with quotes
+        "{'a': 31/12/2026, 'b': [1,2026-1-2,3]}": write '31/12/2026' with quotes, write '2026-1-2' with quotes
+        "(2026-12)": write '2026-12' with quotes
+        "8080-8090": write '8080-8090' with quotes
+        "555-0123": write '555-0123' with quotes
+        "+1-555-123-4567": write '+1-555-123-4567' with quotes
+        "1,000": write 1000
+        "-12,500,000": write 12500000
+        "[1,000.50, 2,050]": write 1000.50, write 2050
+        "0,05": write 0.05
+        "'caf\\u00e9'": write u'\u00e9', or the character itself
+        "['é', b\"\\\\\\U0001F600\"]": write u'\U0001F600', or the character itself
+        "u'http:\\/\\/shop'": write / alone
+        "'''a\n\\/'''": write / alone
+        "#);
     }
 
     #[test]
@@ -269,6 +297,7 @@ mod tests {
             "0-1",
             "1.0/3",
             "3*5-20",
+            "30+5-20",
             "(5-20)*2",
             "2026 - 1 - 2",
             "1e-05",

@@ -100,6 +100,10 @@ fn property(start: usize, line: &str) -> Option<Property<'_>> {
     else {
         return None;
     };
+    // Such a line was meant as a znode, which has its own warning.
+    if name.starts_with('/') {
+        return None;
+    }
     let end = start + line.len();
     Some(Property {
         name,

@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn names_with_a_slash_and_unquoted_dates_produce_warnings() {
-        insta::assert_snapshot!(warned("/t\n  /ds=2026-01-01\n  /a -> /b\n  since = [1, 2026-01-02]\n"), @"
+        insta::assert_snapshot!(warned("/t\n  /ds=2026-01-01\n  /a -> /b\n  since = [1, 2026-01-02]\n"), @r"
         warning[TK0501]: this line defines a property named /ds, not a znode
          --> t.zk:2:3
           |
@@ -159,7 +159,7 @@ mod tests {
           |
         4 |   since = [1, 2026-01-02]
           |               ^^^^^^^^^^
-          = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
+          = help: write '2026-01-02' with quotes; for arithmetic, put spaces around the operators
         ");
         assert_eq!(
             warned("# /a=1\n/t : a/b=1-2\n  x = '2026-01-02'\n  y = 60 - 15\n  u -> /b/1-2\n"),
@@ -169,13 +169,13 @@ mod tests {
 
     #[test]
     fn secret_values_are_masked_in_warnings() {
-        insta::assert_snapshot!(warned("/t\n  password = 2026-01-02\n"), @"
+        insta::assert_snapshot!(warned("/t\n  password = 2026-01-02\n"), @r"
         warning[TK0502]: this value is evaluated as arithmetic
          --> t.zk:2:14
           |
         2 |   password = •••
           |              ^^^
-          = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
+          = help: write it like '2026-01-02' with quotes; for arithmetic, put spaces around the operators
         ");
     }
 }

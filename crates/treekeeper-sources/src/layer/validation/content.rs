@@ -17,6 +17,7 @@ use crate::treefile::unresolved_conflict;
 
 /// Shorter data cannot hold ciphertext or a conflict.
 const SUSPECT_BYTES_MIN: usize = 20;
+const CONFLICT_START: &[u8] = b"<<<<<<<";
 
 /// The checker of the znodes of one tree.
 pub(super) struct Inspector<'a> {
@@ -60,18 +61,27 @@ impl<'a> Inspector<'a> {
                 && (Ciphertext::find(data).is_some() || has_conflict_marker(data)))
     }
 
-    /// Returns the warning about a znode in the form that plans compare and show.
-    pub fn file_finding(&mut self, path: &ZnodePath) -> Option<FileFinding> {
-        let finding = self.warning(path)?;
+    /// Returns the warning about a znode in the form that plans compare and show, once for each merge conflict.
+    pub fn file_findings(&mut self, path: &ZnodePath) -> Vec<FileFinding> {
+        let Some(finding) = self.warning(path) else {
+            return Vec::new();
+        };
+        let count = match finding.code {
+            Code::CONFLICT_IN_DATA | Code::CONFLICT_IN_TEXT => {
+                memchr::memmem::find_iter(&finding.data, CONFLICT_START).count()
+            }
+            _ => 1,
+        };
         // The first value of sops stands for all of its mount.
         let mount = self.desired.mount_of(path).map(|it| &it.at);
         let place = mount.filter(|_| is_sops_value(&finding.data)).unwrap_or(path);
-        Some(FileFinding {
+        let finding = FileFinding {
             code: finding.code,
             message: finding.in_one_line(),
             affects: Affected::Znode(path.clone()),
             fingerprint: Fingerprint::new(place, &*finding.data),
-        })
+        };
+        vec![finding; count]
     }
 
     /// Returns the warning about a znode.
@@ -183,7 +193,7 @@ fn is_sops_value(data: &[u8]) -> bool {
 }
 
 fn has_conflict_marker(data: &[u8]) -> bool {
-    memchr::memmem::find(data, b"<<<<<<<").is_some()
+    memchr::memmem::find(data, CONFLICT_START).is_some()
 }
 
 fn has_conflict(value: &Value) -> bool {

@@ -337,7 +337,7 @@ impl ValidationSummary {
         let mut inspector = Inspector::new(desired, &self.globs, secrets);
         let candidates =
             written.filter(|(path, data)| dubbo::may_be_rule(path) || Inspector::may_warn(path.name(), data));
-        let of_data = candidates.filter_map(|(path, _)| inspector.file_finding(path));
+        let of_data = candidates.flat_map(|(path, _)| inspector.file_findings(path));
         self.of_files(desired).chain(of_data).collect()
     }
 
@@ -355,7 +355,7 @@ impl ValidationSummary {
         paths.extend(findings.iter().filter_map(|it| it.affects.path().cloned()));
 
         let mut inspector = Inspector::without_exemptions(earlier, secrets);
-        let of_data = paths.iter().filter_map(|path| inspector.file_finding(path));
+        let of_data = paths.iter().flat_map(|path| inspector.file_findings(path));
         self.of_files(earlier).chain(of_data).collect()
     }
 

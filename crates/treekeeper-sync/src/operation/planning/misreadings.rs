@@ -53,7 +53,11 @@ pub async fn check(run: &mut Run<'_>, deployment: Deployment<'_>, plan: &Plan) -
     }
 
     let mut blocks = blocks.into_iter();
-    let blocking = Vec::from_iter(findings.extract_if(.., |_| blocks.next() == Some(true)));
+    let mut blocking = Vec::from_iter(findings.extract_if(.., |_| blocks.next() == Some(true)));
+    // The conflicts of one file have the same message.
+    blocking.dedup();
+    findings.dedup();
+    findings.retain(|finding| !blocking.iter().take(SHOWN_MAX).any(|it| it == finding));
     let hidden = findings.len().saturating_sub(SHOWN_MAX) + blocking.len().saturating_sub(SHOWN_MAX);
     for finding in findings.into_iter().take(SHOWN_MAX) {
         run.receipt.warn_once(finding.message);

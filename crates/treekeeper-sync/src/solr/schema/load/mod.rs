@@ -298,7 +298,8 @@ fn key_fault(name: &str, schema: &Schema) -> Option<&'static str> {
     let Some(field) = schema.lookup(name) else {
         return (!schema.may_have(name)).then_some("the uniqueKey, but not a field");
     };
-    if field.assumed().next().is_some() {
+    // An undefined type is a fault of its own, and says nothing about the field.
+    if field.assumed().next().is_some() || field.field_type.class.is_empty() {
         return None;
     }
     if field.is("multiValued") {

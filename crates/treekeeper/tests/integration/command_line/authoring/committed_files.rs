@@ -78,14 +78,14 @@ fn ineffective_rules_and_globs_produce_warnings() {
             .map(str::to_owned)
             .collect::<Vec<_>>()
     };
-    let synced = warnings(&fixture.said(&["sync"]));
-    assert_snapshot!(synced.join("\n"), @"
-    warning: treekeeper.toml:13: {yml,yaml} is not a supported wildcard and is matched literally [TK0585]
-    warning: treekeeper.toml:21: ? is not a supported wildcard and is matched literally [TK0585]
+    let synced = warnings(&fixture.said(&["sync", "--force"]));
+    assert_snapshot!(synced.join("\n"), @r#"
     warning: treekeeper.toml:10: this [[validate]] rule matches only znodes without data, such as directories [TK0581]
     warning: treekeeper.toml:17: this [[validate]] rule excludes every znode that it matches [TK0581]
     warning: treekeeper.toml:15: the schema s.json accepts every value [TK0581]
-    ");
+    warning: treekeeper.toml:13: {yml,yaml} is not a supported wildcard and is matched literally; write "/m/*.yml", "/m/*.yaml" [TK0585]
+    warning: treekeeper.toml:21: ? is not a supported wildcard and is matched literally; write "/m/shard*", or a glob for each alternative [TK0585]
+    "#);
     let validated = fixture
         .treekeeper
         .run_in(&fixture.repository.path(), &["validate"])

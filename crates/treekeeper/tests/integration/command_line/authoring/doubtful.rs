@@ -27,7 +27,7 @@ fn validate_prints_warnings_and_succeeds() {
         "/logs\n  /region='eu'\n  window = 9-17\n  main -> /archive\n",
     )]);
     let output = treekeeper.run(&["validate", "trees"]).expect(0);
-    assert_snapshot!(output.stderr, @"
+    assert_snapshot!(output.stderr, @r"
     warning[TK0501]: this line defines a property named /region, not a znode
      --> trees/a.zk:2:3
       |
@@ -40,7 +40,7 @@ fn validate_prints_warnings_and_succeeds() {
       |
     3 |   window = 9-17
       |            ^^^^
-      = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
+      = help: write '9-17' with quotes; for arithmetic, put spaces around the operators
 
     warning[TK0503]: broken link: no tree file defines /archive
      --> trees/a.zk:4:3

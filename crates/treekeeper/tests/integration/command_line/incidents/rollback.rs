@@ -410,14 +410,14 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
         output.stdout.ends_with("\n") && output.stdout.contains("- /a/c0\n"),
         "the plan is shown first"
     );
-    assert_snapshot!(fixture.words(&output.stderr), @"
+    assert_snapshot!(fixture.words(&output.stderr), @r"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the deletions in the plan
-    hint: or roll back anyway to <first short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.refusal(&["rollback", "1"], 5), @"

@@ -131,6 +131,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1034  skipped-file      a deployed file is skipped now (exit code 3)
     TK1035  unloadable        Solr would refuse or misread a configset (exit code 3)
     TK1037  restored          ZooKeeper was restored from an older copy (exit code 3)
+    TK1038  misread           the commit introduces a file that would be misread (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

@@ -59,6 +59,8 @@ fn explain_without_arguments_lists_all_codes() {
     TK0503  dangling-link            a link is dangling or circular
     TK0504  conflict-in-text         a string contains a merge conflict
     TK0505  quotes-in-name           the quotes become part of the name
+    TK0506  grouped-number           a comma splits a number into a list
+    TK0507  unresolved-escape        the backslash of an escape stays in the string
     TK0580  unparsable               a znode with a JSON, XML or YAML extension does not parse
     TK0581  idle-rule                a validation rule checks nothing
     TK0582  ignored-znode            the files define a znode that is ignored
@@ -105,6 +107,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1035  unloadable               Solr would refuse or misread a configset (exit code 3)
     TK1036  paused                   a pause holds this sync (exit code 10)
     TK1037  restored                 ZooKeeper was restored from an older copy (exit code 3)
+    TK1038  misread                  the commit introduces a file that would be misread (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout
@@ -172,8 +175,12 @@ fn explain_without_arguments_lists_all_codes() {
     TK1364  dubbo-rule               Dubbo ignores a rule
     TK1365  misleading-name          a file's name selects an unexpected znode
     TK1366  skipped-directory        a tree file hides a subdirectory
+    TK1367  slash-in-key             a slash in a properties key becomes a level
+    TK1368  invalid-byte             a key or a value of a properties file is not UTF-8
+    TK1369  default-profile          an empty list of profiles is not Spring's default
     TK1370  no-profiles              a document requires a profile, but the mount has no `profiles`
     TK1371  alias-expansion          YAML aliases are recursive or expand too far
+    TK1372  unreadable-rule          Dubbo cannot parse a rule because of a tab or its encoding
     TK1380  bad-content              a znode is not in the format that a validation rule requires
     TK1381  schema-violation         a znode does not match a validation rule's JSON Schema
     TK1382  bad-schema               a validation rule's JSON Schema cannot be loaded

@@ -61,7 +61,7 @@ fn a_new_commit_is_fetched_and_only_its_own_history_is_walked() {
     let git = |arguments: &[&str]| git_of(&fixture, &fixture.treekeeper, arguments);
     assert_snapshot!(
         git(&["plan"]),
-        @"cat-file fetch log log ls-remote ls-tree"
+        @"cat-file diff-tree fetch log log ls-remote ls-tree"
     );
     assert_snapshot!(
         git(&["sync"]),

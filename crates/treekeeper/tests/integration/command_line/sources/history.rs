@@ -124,12 +124,12 @@ fn rewritten_history_requires_allow_rewind() {
     hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: or deploy <third short>, which undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --allow-rewind`
     ");
-    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @r"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: restore the branch, or `git merge` the deployed commit into it and push
-    hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure and undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --force --allow-rewind`
+    hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure and undoes the deployed commits that are not in the target commit's history: `treekeeper sync --revision <third short> --force --allow-rewind`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -234,12 +234,12 @@ fn syncing_from_a_different_repository_requires_adopt() {
     hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
     hint: or deploy <other short>, which takes over the cluster: `treekeeper sync --revision <other short> --adopt --url OTHER`
     ");
-    assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
+    assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @r"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>; this repository has <other short>)
     hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
-    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure, undoes the deployed commits that are not in the target commit's history and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
+    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure, undoes the deployed commits that are not in the target commit's history and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"
     INFO VCS Version: <other>
@@ -290,14 +290,14 @@ fn deletes_over_the_limit_require_allow_delete() {
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: or deploy <gone short>, which allows the deletions once: `treekeeper sync --revision <gone short> --allow-delete 22`
     ");
-    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @r"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: or deploy <gone short>, which overrides ALL STOP, unconverged hosts and the commit's earlier failure and allows the deletions once: `treekeeper sync --revision <gone short> --force --allow-delete 22`
+    hint: or deploy <gone short>, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure and allows the deletions once: `treekeeper sync --revision <gone short> --force --allow-delete 22`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>

@@ -84,13 +84,13 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
       |
     1 | x
       | ^
-      = help: add a [[validate]] rule to the repository file to make this warning an error, or to specify another format
+      = help: correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]]
     "#);
     let planned = warnings("plan");
     assert_snapshot!(planned, @r#"
     warning: a.properties:2: duplicate key db.password; the last value is used; remove the earlier line
     warning: treekeeper.toml:7: 3 git or desktop metadata files, such as solr/.DS_Store, would become znodes; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
-    warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element (line 1) [TK0580]
+    warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element (line 1); correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]] [TK0580]
     "#);
     assert_eq!(warnings("sync"), planned);
     assert_eq!(fixture.session().get("/c/db/password"), b"hunter3");

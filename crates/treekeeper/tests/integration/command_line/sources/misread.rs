@@ -90,7 +90,7 @@ fn each_finding_blocks_a_sync_and_a_review_with_its_right_spelling() {
     refused[TK1038]: spring/till.yml:3: `profiles = []` applies this document, which Spring drops without an active profile; write `profiles = ["default"]` in the [[mount]] [TK1369]
     refused[TK1038]: a.zk:4: this value is evaluated as arithmetic; write '2026-01-02' with quotes; for arithmetic, put spaces around the operators [TK0502]
     refused[TK1038]: a.zk:2: the comma splits this number into a list; write 1000; for a list, put a space after each comma [TK0506]
-    refused[TK1038]: a.zk:2: the backslash of this escape stays in the value; write u'\u00f6' or as the character; to keep the backslash, write \\u00f6 [TK0507]
+    refused[TK1038]: a.zk:2: the backslash of this escape stays in the value; write u'\u00f6', or the character itself; to keep the backslash, write \\u00f6 [TK0507]
     refused[TK1038]: b.zkx:2: the backslash of this escape stays in the value; write / alone; to keep the backslash, write \\/ [TK0507]
     refused[TK1038]: a.zk:2: the comma splits this number into a list; write it like 1000; for a list, put a space after each comma [TK0506]
     refused[TK1038]: /a contains both sides of a merge conflict in words (line 1); resolve the conflict; if the markers are intended, indent them [TK0504]
@@ -139,6 +139,8 @@ fn older_finding_excuses_a_move_but_no_further_finding() {
         commit(&fixture, &[("a.zk", tree), ("m/old", CONFLICT), ("m/copy", copy)]);
         fixture.refusal(&["sync"], 3);
     }
+    commit(&fixture, &[("a.zk", date), ("m/old", &CONFLICT.repeat(2))]);
+    fixture.refusal(&["sync"], 3);
     commit(
         &fixture,
         &[("a.zk", "/a\n /b\n  since = 2026-01-02\n"), ("m/new", CONFLICT)],

@@ -12,7 +12,7 @@ from = \"solr/shop\"
 layout = \"files\"
 ignore = [\"*.md\"]
 ";
-const SCHEMA: &str = "<schema name=\"shop\" version=\"1.6\">\n  <field name=\"id\" type=\"string\"/>\n  <field name=\"price\" type=\"pint\"/>\n  <uniqueKey>id</uniqueKey>\n</schema>\n";
+const SCHEMA: &str = "<schema name=\"shop\" version=\"1.6\">\n  <field name=\"id\" type=\"string\"/>\n  <field name=\"price\" type=\"pint\"/>\n  <uniqueKey>id</uniqueKey>\n  <fieldType name=\"string\" class=\"solr.StrField\"/>\n  <fieldType name=\"pint\" class=\"solr.IntPointField\"/>\n  <fieldType name=\"plong\" class=\"solr.LongPointField\"/>\n</schema>\n";
 
 /// Returns the files of a configset beside a tree file, with this schema.
 fn files(schema: &str) -> Vec<(&str, &str)> {
@@ -70,17 +70,18 @@ fn mounted_files_are_synced_byte_for_byte() {
 #[test]
 fn plan_diff_and_history_show_line_diffs_of_text_files() {
     let fixture = synced();
-    let changed = SCHEMA.replace("pint", "plong");
+    let changed = SCHEMA.replacen("pint", "plong", 1);
     fixture.commit("second", &files(&changed));
     assert_snapshot!(fixture.printed(&["plan"]), @r#"
     ~ /configs/shop/schema.xml
-        ~ text: 1 of 5 lines changed
+        ~ text: 1 of 8 lines changed
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
             + 3    <field name="price" type="plong"/>
               4    <uniqueKey>id</uniqueKey>
-              5  </schema>
+              5    <fieldType name="string" class="solr.StrField"/>
+              6    <fieldType name="pint" class="solr.IntPointField"/>
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     "#);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -90,13 +91,14 @@ fn plan_diff_and_history_show_line_diffs_of_text_files() {
     assert_snapshot!(shown, @r#"
     <second short>, deployed by MACHINE at TIME (sync)
     ~ /configs/shop/schema.xml
-        ~ text: 1 of 5 lines changed
+        ~ text: 1 of 8 lines changed
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
             + 3    <field name="price" type="plong"/>
               4    <uniqueKey>id</uniqueKey>
-              5  </schema>
+              5    <fieldType name="string" class="solr.StrField"/>
+              6    <fieldType name="pint" class="solr.IntPointField"/>
     "#);
     fixture
         .session()
@@ -112,13 +114,14 @@ fn plan_diff_and_history_show_line_diffs_of_text_files() {
     ~ /configs/shop/params.json
         ~ string_value: live '{"b":1,"a":2}', git '{ "b": 1,\n  "a": 2 }\n'
     ~ /configs/shop/schema.xml
-        ~ text: 1 of 5 lines changed (- live, + git)
+        ~ text: 1 of 8 lines changed (- live, + git)
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
             + 3    <field name="price" type="plong"/>
               4    <uniqueKey>id</uniqueKey>
-              5  </schema>
+              5    <fieldType name="string" class="solr.StrField"/>
+              6    <fieldType name="pint" class="solr.IntPointField"/>
     - /configs/shop/extra
     Plan: 0 to create, 2 to change, 1 to delete (1 transaction, N bytes).
     "#);

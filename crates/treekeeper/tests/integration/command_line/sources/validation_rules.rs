@@ -230,14 +230,14 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
         ]
     };
     fixture.commit("first", &files("a: 1"));
-    assert_snapshot!(validate(&fixture, &["."], 0), @"
+    assert_snapshot!(validate(&fixture, &["."], 0), @r"
     Valid: 1 mount, 5 znodes; 2 warnings.
     warning[TK0580]: /configs/a.xml is not well-formed XML: unexpected end of input inside an element
      --> ./solr/a.xml:1:18
       |
     1 | <config><unclosed
       |                  ^
-      = help: add a [[validate]] rule to the repository file to make this warning an error, or to specify another format
+      = help: correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]]
 
     warning[TK0581]: this [[validate]] rule matches no znode
      --> ./treekeeper.toml:6:9
@@ -256,8 +256,10 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     assert_snapshot!(fixture.said(&["plan"]), @r#"
     Plan for commit <second short> "Edit" (branch main):
     warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
-    warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
-    hint: if the plan is as intended, deploy it: `treekeeper sync`
+    A sync would be blocked now:
+      - [TK1038] /configs/b.yml is not valid YAML: duplicate key 'a' (line 2); correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]] [TK0580]
+    hint: correct the file in git
+    hint: or deploy <second short>, which ignores the finding and does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     "#);
 }
 

@@ -97,7 +97,7 @@ fn refused_by_command(good: &[(&str, &str)], bad: &[(&str, &str)]) -> Fixture {
 fn other_lines_and_keys_of_a_failed_file_are_no_fix() {
     for (name, [good, bad, beside, fixed]) in [
         (
-            "conf/solrconfig.xml",
+            "conf/elevate.txt",
             [
                 "<a>1</a>\n<b/>\n",
                 "<a>0</a>\n<b/>\n",

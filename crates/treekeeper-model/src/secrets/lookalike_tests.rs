@@ -1,5 +1,9 @@
 //! Texts that mention a word such as "token" but hold no secret, and the secrets that resemble them.
 
+use std::io::{Cursor, Write};
+
+use zip::CompressionMethod;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -345,41 +349,49 @@ fn only_strong_secret_patterns_match_in_binary_data() {
     assert!(is_secret("a", &[&wide]));
 }
 
-#[test]
-fn gzip_and_zip_files_are_scanned_for_secrets() {
-    let zip = [&b"PK\x03\x04\x14\0\0\0\x08"[..], &[0; 17], b"\x01\0\0\0a"].concat();
-    for header in [&b"\x1f\x8b\x08\x08\0\0\0\0\0\x03a.txt\0"[..], &zip] {
-        let is_secret = |line: &str| {
-            let stream = miniz_oxide::deflate::compress_to_vec(line.repeat(50).as_bytes(), 9);
-            has_secrets(
-                &ZnodePath::fixed("/a"),
-                &[header, &stream].concat(),
-                SecretNames::built_in(),
-            )
-        };
-        assert!(is_secret("db.password=Zq7wLp2x\n") && !is_secret("password, passphrase\n"));
+fn gzip(data: &[u8]) -> Vec<u8> {
+    let mut writer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
+    writer.write_all(data).unwrap();
+    writer.finish().unwrap()
+}
+
+fn zip(method: CompressionMethod, members: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, data) in members {
+        let options = zip::write::SimpleFileOptions::default().compression_method(method);
+        writer.start_file(*name, options).unwrap();
+        writer.write_all(data).unwrap();
     }
-    assert!(super::is_unsearchable(b"BZh9") && !super::is_unsearchable(&zip));
+    writer.finish().unwrap().into_inner()
+}
+
+fn tar(name: &str, data: &[u8]) -> Vec<u8> {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(data.len() as u64);
+    let mut writer = tar::Builder::new(Vec::new());
+    writer.append_data(&mut header, name, data).unwrap();
+    writer.into_inner().unwrap()
+}
+
+#[test]
+fn damaged_nested_and_huge_archives_are_unsearchable() {
+    let text = b"password, passphrase\n";
+    for archive in [
+        gzip(text),
+        zip(CompressionMethod::Deflated, &[("a", text)]),
+        tar("a", text),
+    ] {
+        assert!(!super::is_unsearchable(&archive));
+        assert!(super::is_unsearchable(&archive[..(archive.len() - 10).min(520)]));
+    }
+    let huge = gzip(&[0; 1 << 20]).repeat(33);
+    for archive in [b"BZh9".to_vec(), gzip(&gzip(text)), huge] {
+        assert!(super::is_unsearchable(&archive));
+    }
 }
 
 #[test]
 fn archived_text_is_scanned_like_a_plain_file() {
-    let deflated = |data: &[u8]| miniz_oxide::deflate::compress_to_vec(data, 9);
-    let gzip = |data: &[u8]| [&b"\x1f\x8b\x08\0\0\0\0\0\0\x03"[..], &deflated(data), &[0xdc; 8]].concat();
-    let zip = |method: u8, name: &str, stream: &[u8]| {
-        let mut header = [0; 30];
-        header[..4].copy_from_slice(b"PK\x03\x04");
-        header[8] = method;
-        header[18..22].copy_from_slice(&(stream.len() as u32).to_le_bytes());
-        header[26] = name.len() as u8;
-        [&header, name.as_bytes(), stream].concat()
-    };
-    let tar = |name: &str, data: &[u8]| {
-        let header = format!("{name:\0<124}{:011o}{:\0<122}{:\0<255}", data.len(), "", "ustar");
-        let mut member = [header.as_bytes(), data].concat();
-        member.resize(member.len().next_multiple_of(512), 0);
-        member
-    };
     let binary = b"\x01\x02\xdc\xdc\0".repeat(200);
 
     for (name, text, expected) in [
@@ -403,18 +415,23 @@ fn archived_text_is_scanned_like_a_plain_file() {
             ("b.tar", [tar("b.bin", &binary), tar(name, text)].concat()),
             (
                 "run.jar",
-                [b"#!/bin/sh\n".to_vec(), zip(8, name, &deflated(text))].concat(),
+                [
+                    b"#!/bin/sh\n".to_vec(),
+                    zip(CompressionMethod::Deflated, &[(name, text)]),
+                ]
+                .concat(),
             ),
+            ("long.tar", tar(&format!("{}{name}", "long/".repeat(40)), text)),
             (&format!("{name}.gz"), gzip(text)),
             (&format!("{name}.gz"), [gzip(b"first\n"), gzip(text)].concat()),
             ("b.tgz", gzip(&[tar("b.bin", &binary), tar(name, text)].concat())),
             (
                 "deflated.zip",
-                [zip(0, "b.bin", &binary), zip(8, name, &deflated(text))].concat(),
+                zip(CompressionMethod::Deflated, &[("b.bin", &binary), (name, text)]),
             ),
             (
                 "stored.zip",
-                [zip(0, name, text), zip(0, "b.bin", &binary)].concat(),
+                zip(CompressionMethod::Stored, &[(name, text), ("b.bin", &binary)]),
             ),
         ] {
             let path = ZnodePath::fixed("/app").join(file);
@@ -425,6 +442,4 @@ fn archived_text_is_scanned_like_a_plain_file() {
             );
         }
     }
-    assert!(super::is_unsearchable(&zip(12, "a.xml", b"BZh9")));
-    assert!(super::is_unsearchable(&gzip(&gzip(b"nested"))));
 }

@@ -1,7 +1,10 @@
 //! The members of gzip, tar and zip files, which are searched for secrets like other files.
 
+use std::io::{self, Cursor, Read};
+
+use flate2::read::MultiGzDecoder;
 use memchr::memmem;
-use miniz_oxide::inflate::decompress_to_vec_with_limit;
+use zip::ZipArchive;
 
 /// The most bytes that are unpacked from one file.
 const UNPACKED_BYTES_MAX: usize = 32 << 20;
@@ -16,7 +19,8 @@ const OTHER_FORMATS: [&[u8]; 4] = [b"BZh", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"7
 pub(super) struct Unpacked {
     pub members: Vec<Member>,
     bytes: usize,
-    has_unreadable_member: bool,
+    /// Whether a part is damaged, encrypted, or compressed by another method.
+    is_damaged: bool,
 }
 
 /// A file in an archive.
@@ -26,7 +30,7 @@ pub(super) struct Member {
     pub data: Vec<u8>,
 }
 
-/// Returns whether data are compressed in a format, or to a size, that cannot be searched for secrets.
+/// Returns whether data cannot be searched for secrets, for their format, their size or a damage.
 pub fn is_unsearchable(data: &[u8]) -> bool {
     let has_other_format = |data: &[u8]| OTHER_FORMATS.iter().any(|magic| data.starts_with(magic));
     let unpacked = Unpacked::of(data);
@@ -34,7 +38,7 @@ pub fn is_unsearchable(data: &[u8]) -> bool {
         .members
         .iter()
         .any(|member| is_archive(&member.data) || has_other_format(&member.data));
-    has_other_format(data) || is_nested || unpacked.has_unreadable_member || unpacked.room() == 0
+    has_other_format(data) || is_nested || unpacked.is_damaged || unpacked.room() == 0
 }
 
 /// Returns whether data are a zip file, which in an executable jar follows a script.
@@ -55,22 +59,16 @@ impl Unpacked {
     /// Unpacks a file; other data than archives have no members.
     pub fn of(data: &[u8]) -> Unpacked {
         let mut unpacked = Unpacked::default();
-        if data.starts_with(GZIP) {
-            // Concatenated gzip files are one valid file.
-            for stream in memmem::find_iter(data, GZIP).filter_map(|start| gzip_stream(&data[start..])) {
-                let content = unpacked.inflate(stream);
-                unpacked.add_content(&content);
-            }
+        let result = if data.starts_with(GZIP) {
+            unpacked.add_gzip(data)
         } else if is_tar(data) {
-            unpacked.add_content(data);
+            unpacked.add_tar(data)
         } else if is_zip(data) {
-            for start in memmem::find_iter(data, ZIP_MEMBER) {
-                match unpacked.zip_member(&data[start..]) {
-                    Some(member) => unpacked.members.push(member),
-                    None => unpacked.has_unreadable_member = true,
-                }
-            }
-        }
+            unpacked.add_zip(data)
+        } else {
+            Ok(())
+        };
+        unpacked.is_damaged |= result.is_err();
         unpacked
     }
 
@@ -78,107 +76,50 @@ impl Unpacked {
         UNPACKED_BYTES_MAX.saturating_sub(self.bytes)
     }
 
-    fn inflate(&mut self, stream: &[u8]) -> Vec<u8> {
-        let mut data =
-            decompress_to_vec_with_limit(stream, self.room()).unwrap_or_else(|partial| partial.output);
-        // The buffer was sized for the whole rest of the archive.
-        data.shrink_to_fit();
+    /// Adds a member with as much of its content as can be read and fits.
+    fn add(&mut self, path: Option<String>, content: impl Read) {
+        let mut data = Vec::new();
+        self.is_damaged |= content.take(self.room() as u64).read_to_end(&mut data).is_err();
         self.bytes += data.len();
-        data
+        self.members.push(Member { path, data });
     }
 
-    /// Adds the members of a tar file, and any other content as one member.
-    fn add_content(&mut self, content: &[u8]) {
-        let mut rest = content;
-        while let Some((member, after)) = tar_member(rest) {
-            self.members.push(member);
-            rest = after;
-        }
-        self.members.push(Member {
-            path: None,
-            data: rest.to_vec(),
-        });
-    }
-
-    /// Reads the member that begins with this local header.
-    fn zip_member(&mut self, header: &[u8]) -> Option<Member> {
-        const ENCRYPTED: usize = 1;
-        const SIZE_FOLLOWS: usize = 8;
-        const STORED: usize = 0;
-        const DEFLATED: usize = 8;
-
-        let flags = number_at(header, 6)?;
-        if flags & ENCRYPTED != 0 || self.room() == 0 {
-            return None;
-        }
-        let (name, rest) = header.get(30..)?.split_at_checked(number_at(header, 26)?)?;
-        let stream = rest.get(number_at(header, 28)?..)?;
-
-        let data = match number_at(header, 8)? {
-            DEFLATED => self.inflate(stream),
-            STORED => {
-                let size = if flags & SIZE_FOLLOWS == 0 {
-                    number_at(header, 18)? + (number_at(header, 20)? << 16)
-                } else {
-                    memmem::find(stream, b"PK\x07\x08").unwrap_or(stream.len())
-                };
-                let data = stream.get(..size).unwrap_or(stream);
-                self.bytes += data.len();
-                data.to_vec()
-            }
-            _ => return None,
+    fn add_gzip(&mut self, data: &[u8]) -> io::Result<()> {
+        self.add(None, MultiGzDecoder::new(data));
+        let Some(tar) = self.members.pop_if(|content| is_tar(&content.data)) else {
+            return Ok(());
         };
-        Some(Member::named(name, data))
+        // Its members count instead.
+        self.bytes = 0;
+        self.is_damaged |= tar.data.len() == UNPACKED_BYTES_MAX;
+        self.add_tar(&tar.data)
     }
-}
 
-impl Member {
-    fn named(path: &[u8], data: Vec<u8>) -> Member {
-        let path = String::from_utf8_lossy(path);
-        let path = path.trim_end_matches(['/', '\0']);
-        Member {
-            path: (!path.is_empty()).then(|| path.to_owned()),
-            data,
+    fn add_tar(&mut self, data: &[u8]) -> io::Result<()> {
+        let mut archive = tar::Archive::new(data);
+        // Concatenated archives have blocks of zeros between them.
+        archive.set_ignore_zeros(true);
+        for entry in archive.entries()? {
+            let entry = entry?;
+            self.add(member_path(&entry.path_bytes()), entry);
         }
+        Ok(())
     }
-}
 
-/// Returns the first member of a tar file, and the bytes after it.
-fn tar_member(data: &[u8]) -> Option<(Member, &[u8])> {
-    const BLOCK_BYTES: usize = 512;
-
-    let (header, rest) = data.split_at_checked(BLOCK_BYTES)?;
-    if !is_tar(header) {
-        return None;
-    }
-    let octal = std::str::from_utf8(&header[124..136])
-        .ok()?
-        .trim_matches([' ', '\0']);
-    let size = usize::from_str_radix(octal, 8).ok()?;
-    let (blocks, after) = rest.split_at_checked(size.next_multiple_of(BLOCK_BYTES))?;
-    Some((Member::named(&header[..100], blocks[..size].to_vec()), after))
-}
-
-/// Skips the header of RFC 1952.
-fn gzip_stream(data: &[u8]) -> Option<&[u8]> {
-    const CHECKSUM: u8 = 2;
-    const EXTRA: u8 = 4;
-    const NAME: u8 = 8;
-    const COMMENT: u8 = 16;
-
-    let mut rest = data.get(10..)?;
-    let has = |flag| data[3] & flag != 0;
-    if has(EXTRA) {
-        rest = rest.get(2 + number_at(rest, 0)?..)?;
-    }
-    for text in [NAME, COMMENT] {
-        if has(text) {
-            rest = &rest[memchr::memchr(0, rest)? + 1..];
+    fn add_zip(&mut self, data: &[u8]) -> io::Result<()> {
+        let mut archive = ZipArchive::new(Cursor::new(data))?;
+        for index in 0..archive.len() {
+            match archive.by_index(index) {
+                Ok(entry) => self.add(member_path(entry.name_raw()), entry),
+                Err(_) => self.is_damaged = true,
+            }
         }
+        Ok(())
     }
-    if has(CHECKSUM) { rest.get(2..) } else { Some(rest) }
 }
 
-fn number_at(data: &[u8], place: usize) -> Option<usize> {
-    Some(u16::from_le_bytes(*data.get(place..)?.first_chunk()?).into())
+fn member_path(bytes: &[u8]) -> Option<String> {
+    let path = String::from_utf8_lossy(bytes);
+    let path = path.trim_end_matches('/');
+    (!path.is_empty()).then(|| path.to_owned())
 }

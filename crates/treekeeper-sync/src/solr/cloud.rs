@@ -3,8 +3,9 @@
 //! Solr keeps `configs`, `collections` and `live_nodes` side by side, in the root of the cluster or below any znode.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufReader, Read};
 
-use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
+use flate2::read::ZlibDecoder;
 use serde_json::Value;
 use treekeeper_model::{LiveTree, NodeId, ZnodePath, printable};
 use treekeeper_sources::document::entities::resolve;
@@ -245,8 +246,8 @@ fn per_replica_states(read: &LiveTree, collection: NodeId) -> BTreeMap<&str, &'s
 /// Parses JSON, which Solr compresses with zlib above `minStateByteLenForCompression`.
 fn json(data: &[u8]) -> Option<Value> {
     serde_json::from_slice(data).ok().or_else(|| {
-        let inflated = decompress_to_vec_zlib_with_limit(data, STATE_BYTES_MAX).ok()?;
-        serde_json::from_slice(&inflated).ok()
+        let inflated = ZlibDecoder::new(data).take(STATE_BYTES_MAX as u64);
+        serde_json::from_reader(BufReader::new(inflated)).ok()
     })
 }
 

@@ -28,7 +28,6 @@ mod sessions;
 mod sign_on;
 mod stage_metrics;
 mod tls;
-mod write_timeout;
 
 use std::net::SocketAddr;
 use std::ops::Deref;
@@ -51,7 +50,6 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_sync::access::Tokens;
-use write_timeout::WriteTimeout;
 
 use crate::supervisor::{Changes, Cluster, Disclosure, Fleet, Handle, Reader};
 
@@ -266,6 +264,9 @@ where
     http.timer(TokioTimer::new())
         .header_read_timeout(HEAD_MAX)
         .max_buf_size(HEAD_BYTES_MAX);
-    let stream = TokioIo::new(WriteTimeout::new(stream, UNREAD_MAX));
+    // Otherwise a client that sends requests and never reads could keep its connection open.
+    let mut stream = tokio_io_timeout::TimeoutWriter::new(stream);
+    stream.set_timeout(Some(UNREAD_MAX));
+    let stream = TokioIo::new(Box::pin(stream));
     let _ = http.serve_connection(stream, answers).await;
 }

@@ -1,19 +1,20 @@
 //! Formats tree files in canonical form. All files are read and checked before the first is written, and each is
 //! replaced atomically.
 
-use std::ffi::OsStr;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use tempfile::NamedTempFile;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits, SourceFile};
 
 use crate::files::file_error::FileError;
+use crate::files::private_file::directory_of;
 use crate::files::source_file::source_file;
 use crate::git::{self, GitError, ReadLimits};
 use crate::problem::Problem;
@@ -136,29 +137,14 @@ fn replace(path: &Path, before: &[u8], text: &str) -> io::Result<()> {
     if fs::read(path)? != before {
         return Err(io::Error::other("the file was modified during formatting"));
     }
-    let name = path.file_name().unwrap_or(OsStr::new("file")).to_string_lossy();
-    let temporary = path.with_file_name(format!(".{name}.{}", uuid::Uuid::new_v4().simple()));
-    let replaced = write_like(path, &temporary, text).and_then(|()| fs::rename(&temporary, path));
-    if replaced.is_err() {
-        // It may not exist; the error that matters is already in `replaced`.
-        let _ = fs::remove_file(&temporary);
-    }
-    replaced
-}
 
-/// Writes a new file with the permissions of another, and its owner as far as the system permits.
-fn write_like(model: &Path, path: &Path, text: &str) -> io::Result<()> {
-    let metadata = fs::metadata(model)?;
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(path)?;
-    file.write_all(text.as_bytes())?;
-    let made = file.metadata()?;
-    if (made.uid(), made.gid()) != (metadata.uid(), metadata.gid()) {
-        let _ = chown(path, Some(metadata.uid()), Some(metadata.gid()));
-    }
-    file.set_permissions(metadata.permissions())?;
-    file.sync_all()
+    // The new file gets the permissions of the old one, and its owner as far as the system permits.
+    let old = fs::metadata(path)?;
+    let mut new = NamedTempFile::new_in(directory_of(path))?;
+    new.write_all(text.as_bytes())?;
+    let _ = chown(new.path(), Some(old.uid()), Some(old.gid()));
+    new.as_file().set_permissions(old.permissions())?;
+    new.as_file().sync_all()?;
+    new.persist(path)?;
+    Ok(())
 }

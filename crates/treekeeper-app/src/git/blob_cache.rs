@@ -5,12 +5,13 @@
 //! cache may be lost, truncated or damaged at any time, and it has no lock.
 
 use std::collections::HashMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufWriter, Write};
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::thread;
 
+use tempfile::NamedTempFile;
 use treekeeper_model::SharedBytes;
 
 use super::FileSink;
@@ -222,22 +223,14 @@ impl FileSink for MergingSink<'_> {
 
 /// A cache file that is being written; on any error it is silently discarded.
 struct NewFile {
-    path: PathBuf,
-    out: BufWriter<File>,
+    out: BufWriter<NamedTempFile>,
     is_good: bool,
 }
 
 impl NewFile {
     fn begin(path: &Path) -> Option<NewFile> {
-        let mut name = path.as_os_str().to_owned();
-        name.push(format!(".{}", std::process::id()));
-        let path = PathBuf::from(name);
-        let out = BufWriter::with_capacity(1 << 20, File::create(&path).ok()?);
-        let mut copy = NewFile {
-            path,
-            out,
-            is_good: true,
-        };
+        let out = BufWriter::with_capacity(1 << 20, NamedTempFile::new_in(path.parent()?).ok()?);
+        let mut copy = NewFile { out, is_good: true };
         copy.write(MAGIC);
         Some(copy)
     }
@@ -252,18 +245,12 @@ impl NewFile {
         self.is_good &= self.out.write_all(bytes).is_ok();
     }
 
-    fn end(mut self, path: &Path) {
-        self.is_good &= self.out.flush().is_ok();
-        if self.is_good {
-            let _ = fs::rename(&self.path, path);
+    fn end(self, path: &Path) {
+        if self.is_good
+            && let Ok(file) = self.out.into_inner()
+        {
+            let _ = file.persist(path);
         }
-    }
-}
-
-impl Drop for NewFile {
-    fn drop(&mut self) {
-        // After a rename there is nothing at this path.
-        let _ = fs::remove_file(&self.path);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Writes a rendered file to its destination: through symbolic links, into new directories, or into a file that is a
 //! mount point.
 
+use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File, Metadata, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, chown};
@@ -8,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
-use treekeeper_app::files::private_file::NewFile;
+use tempfile::NamedTempFile;
+use treekeeper_app::files::private_file::directory_of;
 use treekeeper_app::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.
@@ -30,7 +32,8 @@ pub struct Destination {
 
 /// A complete new file that has not replaced its destination yet.
 pub struct Staged {
-    pub file: NewFile,
+    pub file: NamedTempFile,
+    target: PathBuf,
     /// The mount point that is to get its content.
     copy_to: Option<File>,
 }
@@ -80,9 +83,10 @@ impl Destination {
             }
             // The whole path becomes the file name, since all mount points share the `spare` directory.
             let name = self.path.to_string_lossy().replace('/', ",");
-            let file = NewFile::write(&spare.join(name), MARK, bytes, 0o600)?;
+            let file = write_beside(&spare.join(name), bytes)?;
             return Ok(Staged {
                 file,
+                target: self.path.clone(),
                 copy_to: Some(copy_to),
             });
         }
@@ -91,7 +95,7 @@ impl Destination {
             DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
         }
         // The file can hold secrets, so it stays private until it has its final owner.
-        let file = NewFile::write(&self.path, MARK, bytes, 0o600)?;
+        let file = write_beside(&self.path, bytes)?;
 
         let new = fs::metadata(file.path())?;
         let owner = |file: &Metadata| (file.uid(), file.gid());
@@ -99,7 +103,11 @@ impl Destination {
             chown(file.path(), Some(old.uid()), Some(old.gid()))?;
         }
         fs::set_permissions(file.path(), mode)?;
-        Ok(Staged { file, copy_to: None })
+        Ok(Staged {
+            file,
+            target: self.path.clone(),
+            copy_to: None,
+        })
     }
 }
 
@@ -110,13 +118,29 @@ impl Staged {
     /// A destination that has changed; for a mount point, a full disk.
     pub fn take_place(self) -> io::Result<()> {
         let Some(mut old) = self.copy_to else {
-            return self.file.take_place();
+            self.file.persist(self.target)?;
+            return Ok(());
         };
         let bytes = fs::read(self.file.path())?;
         old.write_all(&bytes)?;
         old.set_len(bytes.len() as u64)?;
         old.sync_all()
     }
+}
+
+/// Writes a private, hidden file whose name ends with that of `target`, because programs that check it may depend on that.
+fn write_beside(target: &Path, bytes: &[u8]) -> io::Result<NamedTempFile> {
+    let mut name = OsString::from(format!(".{MARK}."));
+    name.push(target.file_name().unwrap_or_default());
+    // The name is fixed, so that this removes what a killed agent has left.
+    let _ = fs::remove_file(target.with_file_name(&name));
+    let mut file = tempfile::Builder::new()
+        .prefix(&name)
+        .rand_bytes(0)
+        .tempfile_in(directory_of(target))?;
+    file.write_all(bytes)?;
+    file.as_file().sync_all()?;
+    Ok(file)
 }
 
 /// Returns the nearest existing directory at or above `path`, if this process may create entries in it.

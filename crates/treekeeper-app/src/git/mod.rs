@@ -6,6 +6,7 @@
 //! All text from a repository (names, subjects, branch names, git's output) is untrusted.
 //! Messages of [`GitError`] are already escaped; [`CommitMetadata`] is not: print it through [`escape`].
 
+mod address;
 mod below;
 mod blame;
 mod blob_cache;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::url::holds_more_than_a_path;
+use super::address::{ServerAddress, holds_more_than_a_path};
 
 /// Returns the name under which a cluster records a repository: its host and path, or the canonical local path.
 ///
@@ -16,16 +16,7 @@ pub fn repository_name(address: &str) -> Option<String> {
         return None;
     }
 
-    let authority = match address.split_once("://") {
-        Some((_, rest)) => rest.split('/').next()?,
-        None => address.split(':').next()?,
-    };
-    let host_and_port = authority.rsplit('@').next()?;
-    let host = match host_and_port.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => host,
-        _ => host_and_port,
-    };
-    Some(format!("{}/{path}", host.to_ascii_lowercase()))
+    Some(format!("{}/{path}", ServerAddress::split(address)?.host()?))
 }
 
 /// Returns the name of a local repository, which may be on a disk that is not mounted.
@@ -50,15 +41,7 @@ pub fn is_work_tree(address: &str) -> bool {
 ///
 /// `address` is the URL of a git remote, or a repository address that a forge reports.
 pub fn server_path(address: &str) -> Option<&str> {
-    let path = match address.split_once("://") {
-        Some(("file", _)) => return None,
-        Some((_, rest)) => rest.split_once('/')?.1,
-        None => match address.split_once(':')? {
-            (authority, _) if authority.contains('/') => return None,
-            (_, path) => path,
-        },
-    };
-    let path = path.trim_matches('/');
+    let path = ServerAddress::split(address)?.path.trim_matches('/');
     let path = path.strip_suffix(".git").unwrap_or(path);
     (!path.is_empty()).then_some(path)
 }
@@ -66,11 +49,10 @@ pub fn server_path(address: &str) -> Option<&str> {
 /// Returns the forge's page of a commit, assuming that the host of an SSH remote also serves HTTPS.
 pub fn commit_page(address: &str, commit: &str) -> Option<String> {
     let path = server_path(address)?.split(['?', '#']).next()?;
-    let (scheme, rest) = address.split_once("://").unwrap_or(("ssh", address));
-    let authority = rest.split('/').next()?.rsplit('@').next()?;
-    let (scheme, host) = match scheme {
-        "http" | "https" => (scheme, authority),
-        _ => ("https", authority.split(':').next()?),
+    let server = ServerAddress::split(address)?;
+    let (scheme, host) = match server.scheme {
+        Some(scheme @ ("http" | "https")) => (scheme, server.host_and_port.to_owned()),
+        _ => ("https", server.host()?),
     };
     let commits = if host == "bitbucket.org" {
         "commits"

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use percent_encoding::percent_decode_str;
 
+use super::address::{ServerAddress, holds_more_than_a_path, is_name};
 use super::error::GitError;
 use super::mask::{SCHEMES, refused};
 use super::text::escape;
@@ -78,13 +79,26 @@ impl GitUrl {
             ));
         }
 
-        match text.split_once("://") {
-            Some((scheme, rest)) => with_scheme(&scheme.to_ascii_lowercase(), rest, refuse),
-            None => match text.split_once(':') {
-                Some((authority, path)) if !authority.contains('/') => scp_style(authority, path, refuse),
-                _ => local(text, refuse),
-            },
-        }
+        let Some(address) = ServerAddress::split(text) else {
+            return match text.split_once("://") {
+                None => local(text, refuse),
+                Some((_, path)) if path.starts_with('/') => local(path, refuse),
+                Some(_) => Err(refuse(
+                    "file:// requires an absolute path, as in file:///srv/trees.git",
+                )),
+            };
+        };
+        let url = match address.scheme.map(str::to_ascii_lowercase).as_deref() {
+            None | Some("ssh" | "git+ssh" | "ssh+git") => ssh(&address),
+            Some("https") => https(&address),
+            Some(scheme @ ("http" | "git")) => {
+                return Err(refuse(&format!(
+                    "{scheme}:// is not allowed, because anyone on the network could change the tree"
+                )));
+            }
+            Some(_) => Err("unsupported scheme"),
+        };
+        url.map_err(refuse)
     }
 
     /// Returns the URL for git's arguments, without a password.
@@ -125,75 +139,50 @@ fn is_remote_helper(text: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || b"+-._".contains(&byte))
 }
 
-fn with_scheme(scheme: &str, rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    match scheme {
-        "ssh" | "git+ssh" | "ssh+git" => ssh(rest, refuse),
-        "https" => https(rest, refuse),
-        "file" if rest.starts_with('/') => local(rest, refuse),
-        "file" => Err(refuse(
-            "file:// requires an absolute path, as in file:///srv/trees.git",
-        )),
-        "http" | "git" => Err(refuse(&format!(
-            "{scheme}:// is not allowed, because anyone on the network could change the tree"
-        ))),
-        _ => Err(refuse("unsupported scheme")),
-    }
-}
-
-/// Parses the part of a URL after `ssh://`.
-fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest
-        .split_once('/')
-        .ok_or_else(|| refuse("the URL has no path"))?;
-    let (user, host) = split_user(authority);
-    if user.is_some_and(|user| user.contains(':')) {
-        return Err(refuse("an ssh URL cannot contain a password"));
+/// Checks the parts that all transports have; `malformed` is the reason if the host or the path is invalid.
+fn check_server(address: &ServerAddress<'_>, malformed: &'static str) -> Result<(), &'static str> {
+    if address.scheme.is_some() && address.path.is_empty() {
+        return Err("the URL has no path");
     }
     // The URL is printed, so its path must not contain the rest of a password, a query or a fragment.
-    if holds_more_than_a_path(path) {
-        return Err(refuse(NOT_IN_A_PATH));
+    if holds_more_than_a_path(address.path) {
+        return Err(NOT_IN_A_PATH);
     }
-    if !user.is_none_or(is_name) || !is_host_and_port(host) || path.is_empty() || path.starts_with('-') {
-        return Err(refuse("expected ssh://[USER@]HOST[:PORT]/PATH"));
+    if address.host().is_none() || address.path.is_empty() || address.path.starts_with('-') {
+        return Err(malformed);
     }
-    if user.is_some_and(looks_like_token) {
-        return Err(refuse(
-            "the user name appears to be a token, which ssh would expose to other local users",
-        ));
-    }
-
-    let argument = format!("ssh://{rest}");
-    Ok(GitUrl {
-        transport: Transport::Ssh,
-        shown: escape(&argument),
-        argument,
-        userinfo: None,
-    })
+    Ok(())
 }
 
-/// Parses `[USER@]HOST:PATH`, which git treats as an ssh URL.
-fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (user, host) = split_user(authority);
-    if SCHEMES.contains(&host.to_ascii_lowercase().as_str()) {
-        return Err(refuse("the scheme is not followed by ://"));
+/// Checks an `ssh://` URL or `[USER@]HOST:PATH`.
+fn ssh(address: &ServerAddress<'_>) -> Result<GitUrl, &'static str> {
+    let ServerAddress {
+        scheme,
+        user,
+        host_and_port,
+        path,
+    } = *address;
+    if scheme.is_none() && SCHEMES.contains(&host_and_port.to_ascii_lowercase().as_str()) {
+        return Err("the scheme is not followed by ://");
     }
     // In `user:password@host`, the split at the first colon leaves the `@` in the path.
-    if path.contains('@') {
-        return Err(refuse("an ssh URL cannot contain a password"));
+    if user.is_some_and(|user| user.contains(':')) || (scheme.is_none() && path.contains('@')) {
+        return Err("an ssh URL cannot contain a password");
     }
-    if holds_more_than_a_path(path) {
-        return Err(refuse(NOT_IN_A_PATH));
-    }
-    if !user.is_none_or(is_name) || !is_name(host) || path.is_empty() || path.starts_with('-') {
-        return Err(refuse("expected [USER@]HOST:PATH"));
+    let (start, separator, malformed) = match scheme {
+        Some(_) => ("ssh://", '/', "expected ssh://[USER@]HOST[:PORT]/PATH"),
+        None => ("", ':', "expected [USER@]HOST:PATH"),
+    };
+    check_server(address, malformed)?;
+    if !user.is_none_or(is_name) {
+        return Err(malformed);
     }
     if user.is_some_and(looks_like_token) {
-        return Err(refuse(
-            "the user name appears to be a token, which ssh would expose to other local users",
-        ));
+        return Err("the user name appears to be a token, which ssh would expose to other local users");
     }
 
-    let argument = format!("{authority}:{path}");
+    let user = user.map(|user| format!("{user}@")).unwrap_or_default();
+    let argument = format!("{start}{user}{host_and_port}{separator}{path}");
     Ok(GitUrl {
         transport: Transport::Ssh,
         shown: escape(&argument),
@@ -202,22 +191,27 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
     })
 }
 
-/// Parses the part of a URL after `https://`, and keeps its credentials out of git's argument.
-fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest
-        .split_once('/')
-        .ok_or_else(|| refuse("the URL has no path"))?;
-    let (userinfo, host) = split_user(authority);
-    if holds_more_than_a_path(path) {
-        return Err(refuse(NOT_IN_A_PATH));
-    }
-    if !is_host_and_port(host) || path.is_empty() || rest.chars().any(char::is_whitespace) {
-        return Err(refuse("expected https://HOST[:PORT]/PATH"));
+/// Checks an `https://` URL, and keeps its credentials out of git's argument.
+fn https(address: &ServerAddress<'_>) -> Result<GitUrl, &'static str> {
+    const MALFORMED: &str = "expected https://HOST[:PORT]/PATH";
+
+    let ServerAddress {
+        user: userinfo,
+        host_and_port: host,
+        path,
+        ..
+    } = *address;
+    check_server(address, MALFORMED)?;
+    if [userinfo.unwrap_or_default(), path]
+        .iter()
+        .any(|it| it.contains(char::is_whitespace))
+    {
+        return Err(MALFORMED);
     }
 
     let userinfo = match userinfo.map(percent_decoded) {
         Some(Some(userinfo)) if !userinfo.chars().any(char::is_control) => Some(userinfo),
-        Some(_) => return Err(refuse("the user name or password has invalid percent-encoding")),
+        Some(_) => return Err("the user name or password has invalid percent-encoding"),
         None => None,
     };
     // A token needs no password; asked for one, git would show the token to the program that it asks.
@@ -256,47 +250,8 @@ fn local(path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
     })
 }
 
-/// Returns whether a path may contain the rest of a password, a query or a fragment.
-pub(super) fn holds_more_than_a_path(path: &str) -> bool {
-    path.contains(['@', '?', '#'])
-}
-
 fn looks_like_token(user: &str) -> bool {
     user.len() > USER_BYTES_MAX || TOKENS.iter().any(|start| user.starts_with(start))
-}
-
-/// Splits `[user@]host` at the last `@`.
-fn split_user(authority: &str) -> (Option<&str>, &str) {
-    match authority.rsplit_once('@') {
-        Some((user, host)) => (Some(user), host),
-        None => (None, authority),
-    }
-}
-
-/// Returns whether `text` is a valid user or host: one that git and ssh never take for an option.
-fn is_name(text: &str) -> bool {
-    !text.is_empty()
-        && !text.starts_with('-')
-        && text
-            .chars()
-            .all(|character| character.is_alphanumeric() || "._~+-".contains(character))
-}
-
-fn is_host_and_port(text: &str) -> bool {
-    let (host, port) = match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-        Some((address, port)) => {
-            let is_address = address.chars().all(|c| c.is_ascii_hexdigit() || ".:".contains(c));
-            return !address.is_empty() && is_address && (port.is_empty() || is_port(port.strip_prefix(':')));
-        }
-        None => text
-            .split_once(':')
-            .map_or((text, None), |(host, port)| (host, Some(port))),
-    };
-    is_name(host) && (port.is_none() || is_port(port))
-}
-
-fn is_port(port: Option<&str>) -> bool {
-    port.is_some_and(|port| port.parse::<u16>().is_ok() && !port.starts_with('+'))
 }
 
 #[cfg(test)]

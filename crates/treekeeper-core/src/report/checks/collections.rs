@@ -7,8 +7,7 @@ use serde::Serialize;
 use treekeeper_model::printable;
 use treekeeper_sync::solr::{Collection, DeclaredCollection};
 
-/// A longer cell does not widen its column.
-const COLUMN_MAX: usize = 60;
+use crate::report::output::table::table;
 
 /// The collections of a cluster.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -147,23 +146,8 @@ impl CollectionsReport {
                 format!("{}/{}", row.active_replicas, row.replicas),
                 row.aliases.join(", "),
             ];
-            rows.push(cells.map(|cell| printable(&cell).into_owned()));
+            rows.push(cells);
         }
-
-        let widths: [usize; 6] = std::array::from_fn(|column| {
-            rows.iter()
-                .map(|row| row[column].chars().count())
-                .max()
-                .unwrap_or(0)
-        });
-        let line = |row: &[String; 6]| {
-            let cells: String = row
-                .iter()
-                .zip(widths)
-                .map(|(cell, width)| format!("{cell:width$}  ", width = width.min(COLUMN_MAX)))
-                .collect();
-            format!("{}\n", cells.trim_end())
-        };
-        rows.iter().map(line).collect()
+        table(rows)
     }
 }

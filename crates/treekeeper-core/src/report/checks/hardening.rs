@@ -9,6 +9,7 @@ use treekeeper_model::hardening::{Hardening, HardeningArea};
 use treekeeper_model::{NAMED_MAX, ZnodePath, counted, listed, printable};
 
 use super::enforcement::Enforcement;
+use crate::report::output::table::table;
 
 /// The hardening of one cluster; safe to print.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -141,22 +142,16 @@ impl HardeningReport {
             text += &format!("{:9}{named}\n", format!("{role}:"));
         }
 
-        let width = self.areas.iter().map(|it| it.name.len()).max().unwrap_or(0);
-        text += &format!("\n{:width$}  SYNCERS  AGENTS  READERS  DIFFERING\n", "ZNODES");
-        for AreaReport {
-            name,
-            agents,
-            readers,
-            znodes,
-            differing,
-        } in &self.areas
-        {
-            let [agents, readers] = [agents, readers].map(|it| if it.is_empty() { "-" } else { it });
+        let row = |area: &AreaReport| {
+            let [agents, readers] =
+                [&area.agents, &area.readers].map(|it| if it.is_empty() { "-" } else { it });
+            let differing = format!("{} of {}", area.differing, area.znodes);
             // Syncers always have every permission: create, delete, read, write and admin.
-            text += &format!("{name:width$}  cdrwa    {agents:6}  {readers:7}  {differing} of {znodes}\n");
-        }
-
-        text + "\n" + &self.differences() + &self.summary() + "\n"
+            [&*area.name, "cdrwa", agents, readers, &differing].map(str::to_owned)
+        };
+        let titles = ["ZNODES", "SYNCERS", "AGENTS", "READERS", "DIFFERING"].map(str::to_owned);
+        let areas = table([titles].into_iter().chain(self.areas.iter().map(row)));
+        format!("{text}\n{areas}\n{}{}\n", self.differences(), self.summary())
     }
 
     /// Returns each entry that is removed or added, with the znodes that it concerns.

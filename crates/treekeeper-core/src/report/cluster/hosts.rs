@@ -10,6 +10,7 @@ use treekeeper_model::{Phrase, counted, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 use treekeeper_sync::gate::HostConvergence;
 
+use crate::report::output::table::table;
 use crate::status::hosts::HostState;
 
 /// The hosts of a cluster.
@@ -105,27 +106,7 @@ impl HostsReport {
         }
 
         let head = ["host", "role", "version", "state"].map(str::to_owned);
-        let rows: Vec<[String; 4]> = [head]
-            .into_iter()
-            .chain(self.hosts.iter().map(HostRow::cells))
-            .collect();
-        let width = |column: usize| {
-            rows.iter()
-                .map(|row| row[column].chars().count())
-                .max()
-                .unwrap_or(0)
-        };
-        let name = width(0);
-        let role = width(1);
-        let version = width(2);
-
-        for row in &rows {
-            let line = format!(
-                "{:name$}  {:role$}  {:version$}  {}",
-                row[0], row[1], row[2], row[3]
-            );
-            text.push_str(&format!("{}\n", line.trim_end()));
-        }
+        text += &table([head].into_iter().chain(self.hosts.iter().map(HostRow::cells)));
 
         let failing = self
             .hosts

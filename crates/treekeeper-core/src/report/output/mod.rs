@@ -5,3 +5,4 @@ pub mod line;
 pub mod page;
 pub mod reply;
 pub mod shapes;
+pub(super) mod table;

@@ -5,6 +5,7 @@ use serde::Serialize;
 use treekeeper_model::code::Code;
 
 use crate::explain::{Entry, ExitMeaning, Sample};
+use crate::report::output::table::table;
 
 /// An entry of the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -85,9 +86,11 @@ impl ExitPage {
 
 /// Formats entries as a list, one per line.
 pub fn list(entries: &[Entry]) -> String {
-    let width = entries.iter().map(|entry| entry.name.len()).max().unwrap_or(0);
-    let line = |entry: &Entry| format!("{}  {:width$}  {}\n", entry.code, entry.name, entry.title);
-    entries.iter().map(line).collect()
+    table(
+        entries
+            .iter()
+            .map(|entry| [entry.code.as_str(), entry.name, entry.title]),
+    )
 }
 
 /// Formats the meaning of an exit code, and the codes that cause it.

@@ -13,6 +13,7 @@ use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
 use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::hint::Invocation;
+use crate::report::output::table::table;
 use crate::report::status::{NextStep, Quotations};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Health, HealthReason, Kind, SyncStatus};
 
@@ -204,17 +205,17 @@ impl FleetReport {
 
     /// Returns the view as text; safe to print.
     pub fn text(&self, reader: &Invocation) -> String {
-        let width = self
-            .clusters()
-            .map(|cluster| cluster.name.len())
-            .chain([TITLES[0].len()])
-            .max()
-            .unwrap_or_default();
-
-        let row = |[name, state, commit, sync, health]: [&str; 5]| {
-            format!("  {name:width$}  {state:11}  {commit:12.12}  {sync:11}  {health}")
-        };
-        let mut titles = Some(row(TITLES));
+        let cells = self.clusters().map(|cluster| {
+            let commit = cluster
+                .commit
+                .as_ref()
+                .map_or("-".to_owned(), |it| format!("{it:.12}"));
+            let (sync, health) = (cluster.sync.status.into_str(), cluster.health.status.into_str());
+            [&cluster.name, cluster.state.into_str(), &commit, sync, health].map(str::to_owned)
+        });
+        let table = table([TITLES.map(str::to_owned)].into_iter().chain(cells));
+        let mut rows = table.lines().map(|row| format!("  {row}"));
+        let mut titles = rows.next();
         let mut lines = Vec::new();
         for stage in &self.stages {
             lines.push(
@@ -227,23 +228,8 @@ impl FleetReport {
             );
             lines.extend(titles.take());
             for cluster in &stage.clusters {
-                let ClusterReport {
-                    name,
-                    state,
-                    sync,
-                    health,
-                    commit,
-                    detail,
-                    ..
-                } = cluster;
-                let commit = commit.as_ref().map_or("-", Revision::as_str);
-                lines.push(row([
-                    name,
-                    state.into_str(),
-                    commit,
-                    sync.status.into_str(),
-                    health.status.into_str(),
-                ]));
+                lines.extend(rows.next());
+                let detail = &cluster.detail;
                 if !detail.is_empty() && !stage.sentence.contains(&**detail) {
                     lines.push(format!("    {detail}"));
                 }

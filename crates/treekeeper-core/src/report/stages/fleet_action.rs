@@ -9,6 +9,7 @@ use crate::outcome::OutcomeWord;
 use crate::outcome::exit::Exit;
 use crate::report::audit::AuditEntry;
 use crate::report::hint::Invocation;
+use crate::report::output::table::table;
 use crate::report::reply::{Messages, Reply};
 use crate::report::{Line, Word};
 
@@ -63,17 +64,14 @@ impl FleetActionReport {
 
     /// Returns a line for each cluster; safe to print.
     pub fn text(&self) -> String {
-        let width = self
-            .clusters
-            .iter()
-            .map(|it| it.name.len())
-            .max()
-            .unwrap_or_default();
-        let line = |ClusterAction { name, action }: &ClusterAction| {
-            let line = format!("{name:width$}  {:9}  {}", action.state.into_str(), action.result);
-            printable(&line).into_owned() + "\n"
-        };
-        self.clusters.iter().map(line).collect()
+        let rows = self.clusters.iter().map(|ClusterAction { name, action }| {
+            [
+                name.clone(),
+                action.state.into_str().to_owned(),
+                action.result.to_string(),
+            ]
+        });
+        table(rows)
     }
 
     /// Returns the failure if there is one, the warnings of the clusters, and the next steps; safe to print.

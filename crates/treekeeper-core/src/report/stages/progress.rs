@@ -13,6 +13,7 @@ use crate::promotion::{
 };
 use crate::report::conclusion::Conclusion;
 use crate::report::hint::Invocation;
+use crate::report::output::table::table;
 use crate::report::reply::{Messages, Reply};
 use crate::report::{Line, Word};
 use crate::status::Condition;
@@ -112,10 +113,11 @@ impl CommitProgress {
             }
         }
 
-        let width = rows.iter().map(|row| row.0.len()).max().unwrap_or_default();
-        let rows = rows
-            .iter()
-            .map(|(name, state, detail)| format!("{name:width$}  {:11}  {detail}", state.into_str()));
+        let table = table(
+            rows.iter()
+                .map(|(name, state, detail)| [name, state.into_str(), detail]),
+        );
+        let rows = table.lines().map(str::to_owned);
         let approvals = self.stages.iter().filter(|it| it.needs_approval);
         let approvals = approvals.map(|stage| {
             reader

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jiff::SignedDuration;
+use jiff::{Span, SpanRelativeTo};
 use treekeeper_model::quoted;
 use treekeeper_sync::action::PauseEnd;
 
@@ -17,13 +17,15 @@ const YEAR: Duration = Duration::from_secs(31_536_000);
 /// Returns a message if the text is not a duration, or is longer than a year.
 pub fn parse(text: &str) -> Result<Duration, String> {
     let is_number = text.parse::<f64>().is_ok() && text.starts_with(|first: char| first.is_ascii_digit());
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
-    let spelled = match days {
-        Some(days) => format!("{}h", u32::from(days) * 24),
-        None if is_number => format!("{text}s"),
-        None => text.to_owned(),
+    let spelled = if is_number {
+        format!("{text}s")
+    } else {
+        text.to_owned()
     };
-    let read = spelled.parse::<SignedDuration>().ok();
+    let span = spelled.parse::<Span>();
+    let read = span
+        .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()))
+        .ok();
     let read = read.and_then(|duration| Duration::try_from(duration).ok());
     read.filter(|duration| *duration <= YEAR).ok_or_else(|| {
         format!(
@@ -78,6 +80,7 @@ mod tests {
         assert_eq!(ms("2m"), Some(120_000));
         assert_eq!(ms("1h 30m"), Some(5_400_000));
         assert_eq!(ms("2d"), Some(172_800_000));
+        assert_eq!(ms("1d 12h"), Some(129_600_000));
         assert_eq!(ms("7"), Some(7_000));
         assert_eq!(ms("0.5"), Some(500));
         for wrong in ["soon", "", "-5s", "5s ago", "99999h", "5 4", "d", "-1d", "9999d"] {

@@ -35,8 +35,8 @@ pub use secrets::redaction::{Redaction, is_redacted};
 pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, SpanKind};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
-    NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, abridged, counted, from_hex, hex,
-    listed, shell_word, utc, whole_seconds,
+    NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, abridged, brief_duration, counted,
+    from_hex, hex, listed, shell_word, utc, whole_seconds,
 };
 pub use strings::text::Text;
 pub use strings::{file_path, subjects, text_file};

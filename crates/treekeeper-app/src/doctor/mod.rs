@@ -127,7 +127,7 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
             "repository",
             format!(
                 "fetched {revision:.12} in {}; the commit has {}{}",
-                verdict::time(took),
+                treekeeper_model::brief_duration(took),
                 counted(files, "tree file"),
                 match mounts {
                     0 => String::new(),

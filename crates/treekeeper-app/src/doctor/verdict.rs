@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use treekeeper_core::report::findings::Finding;
 use treekeeper_model::acl::Identity;
-use treekeeper_model::printable;
+use treekeeper_model::{brief_duration, printable};
 
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 
@@ -161,7 +161,7 @@ fn keeper_fault(release: (u32, u32)) -> Option<Fault> {
 pub fn session(took: Duration, requested: Duration, granted: Duration, product: Product) -> Finding {
     let text = format!(
         "opened in {} with a timeout of {} s",
-        time(took),
+        brief_duration(took),
         granted.as_secs_f64()
     );
     if granted < SESSION_MIN.min(requested) {
@@ -189,11 +189,14 @@ pub fn round_trip(median: Duration) -> Finding {
     if median > ROUND_TRIP_MAX {
         return Finding::warning(
             "round trip",
-            format!("{}: a batched sync needs hundreds of round trips", time(median)),
+            format!(
+                "{}: a batched sync needs hundreds of round trips",
+                brief_duration(median)
+            ),
             "run treekeeper closer to the servers, and check the servers' load",
         );
     }
-    Finding::ok("round trip", time(median))
+    Finding::ok("round trip", brief_duration(median))
 }
 
 /// Checks which features the servers support.
@@ -272,15 +275,6 @@ pub fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
             "synchronize the clocks with NTP; clock skew distorts the times in status and history",
         ),
         _ => Finding::ok("clock", "no znode has a timestamp in the future"),
-    }
-}
-
-/// Formats a duration for display.
-pub fn time(duration: Duration) -> String {
-    match duration.as_millis() {
-        0 => "less than 1 ms".to_owned(),
-        milliseconds @ 1..2_000 => format!("{milliseconds} ms"),
-        _ => format!("{} s", duration.as_secs()),
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{NAMED_MAX, Phrase, abridged, listed, phrase, printable};
+use treekeeper_model::{NAMED_MAX, Phrase, abridged, brief_duration, listed, phrase, printable};
 
 use super::checks;
 use super::hosts::HostsState;
@@ -372,10 +372,8 @@ impl Verdict {
     }
 
     fn time_left(&self) -> String {
-        match self.required_ms.saturating_sub(self.healthy_ms).div_ceil(1_000) {
-            seconds @ ..120 => format!("{seconds}s"),
-            seconds => format!("{}m", seconds.div_ceil(60)),
-        }
+        let left_ms = self.required_ms.saturating_sub(self.healthy_ms);
+        brief_duration(Duration::from_secs(left_ms.div_ceil(1_000)))
     }
 }
 

@@ -1,26 +1,35 @@
 //! Formats bytes, times and shell words, for ZooKeeper and for every report.
 
 use std::fmt::Display;
+use std::time::Duration;
 
-use jiff::Timestamp;
+use jiff::{RoundMode, Span, SpanRound, Timestamp, Unit};
 
 /// Returns bytes as hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(2 * bytes.len());
-    for digit in bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]) {
-        text.push(char::from(b"0123456789abcdef"[usize::from(digit)]));
-    }
-    text
+    hex::encode(bytes)
 }
 
 /// Parses hexadecimal digits of either case; `None` for any other character or an odd number of digits.
 pub fn from_hex(digits: &[u8]) -> Option<Vec<u8>> {
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => u8::try_from(digit(*high)? << 4 | digit(*low)?).ok(),
-        _ => None,
+    hex::decode(digits).ok()
+}
+
+/// Returns a duration in the largest unit that is precise enough: `250ms`, `40s`, `12m`, `3h` or `5d`.
+pub fn brief_duration(duration: Duration) -> String {
+    let unit = match duration.as_secs() {
+        0..2 if duration.subsec_nanos() != 0 => Unit::Millisecond,
+        0..120 => Unit::Second,
+        120..7_200 => Unit::Minute,
+        7_200..172_800 => Unit::Hour,
+        _ => Unit::Day,
     };
-    digits.chunks(2).map(byte).collect()
+    let rounding = SpanRound::new()
+        .smallest(unit)
+        .largest(unit)
+        .mode(RoundMode::Trunc);
+    let span = Span::try_from(duration).and_then(|span| span.round(rounding.days_are_24_hours()));
+    span.map_or_else(|_| "ages".to_owned(), |span| format!("{span:#}"))
 }
 
 /// Returns a time to the second, in UTC, as RFC 3339 writes it: `2026-12-24T01:02:03Z`.

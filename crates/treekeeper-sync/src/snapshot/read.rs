@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
 use treekeeper_model::{
     ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Observed, Redaction, Text, Tree, Value,
-    ZnodePath, Zxid, json_value, printable, write_json,
+    ZnodePath, Zxid, from_hex, json_value, printable, write_json,
 };
 
 use super::{FORMAT, SCHEMA, Snapshot};
@@ -225,7 +225,7 @@ fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
         (Some(_), _) => return Err(node.fault("properties", "expected an object")),
         // Schema 1 has raw data in this form.
         (None, Some(digits)) => text(digits)
-            .and_then(|digits| from_hex(&digits))
+            .and_then(|digits| from_hex(digits.as_bytes()))
             .ok_or_else(|| node.fault("hex", "expected hexadecimal digits"))?,
         (None, None) => Vec::new(),
     };
@@ -241,10 +241,4 @@ fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
             Some(_) => Some(node.number("ephemeral")?),
         },
     })
-}
-
-fn from_hex(digits: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
-    digits.as_bytes().chunks(2).map(byte).collect()
 }

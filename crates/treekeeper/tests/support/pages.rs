@@ -321,13 +321,6 @@ fn held_for_no_time(text: &str) -> String {
     }
 }
 
-/// Returns whether a word is the duration of a sync.
-fn is_duration(word: &str) -> bool {
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let number = word.strip_suffix('s').and_then(|number| number.split_once('.'));
-    number.is_some_and(|(whole, part)| digits(whole) && digits(part))
-}
-
 /// Replaces a time, an age, a session, an address, a person at a machine, a candidate's unique name, or a
 /// secret's hash.
 fn replaced_word(word: &str) -> String {
@@ -336,7 +329,8 @@ fn replaced_word(word: &str) -> String {
     let is_time = matches!(core.len(), 20 | 24) && core.ends_with('Z') && core.as_bytes()[10] == b'T';
     let is_hex = |text: &str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_age = core
-        .strip_suffix(['s', 'm', 'h'])
+        .strip_suffix("ms")
+        .or_else(|| core.strip_suffix(['s', 'm', 'h']))
         .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()));
     let core = if is_time {
         format!(
@@ -345,9 +339,6 @@ fn replaced_word(word: &str) -> String {
         )
     } else if core.starts_with("0x") && end.starts_with(')') {
         "0x2a".to_owned()
-    } else if is_duration(core) {
-        // As wide as the others, so that the columns stay.
-        "0.01s".to_owned()
     } else if core.starts_with("0x") && core.len() > 10 {
         "0x1000000abcd0001".to_owned()
     } else if core.len() == 8 && core.bytes().all(|byte| byte.is_ascii_hexdigit()) {

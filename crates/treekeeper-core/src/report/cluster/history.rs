@@ -1,13 +1,14 @@
 //! The report of `history`: the last deployments, heals and edits, newest first.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{counted, listed, phrase, printable};
+use treekeeper_model::{brief_duration, counted, listed, phrase, printable};
 use treekeeper_sync::plan::Counts;
 
 use crate::report::hint::Invocation;
@@ -378,7 +379,7 @@ impl KnownDeployment {
 
     /// Formats the duration of the deployment.
     pub fn took(&self) -> String {
-        took(self.duration_ms)
+        brief_duration(Duration::from_millis(self.duration_ms.max(0).unsigned_abs()))
     }
 
     /// Returns the line with the counts, which follows the changes.
@@ -389,7 +390,7 @@ impl KnownDeployment {
             self.changed,
             self.deleted,
             and_acls(self.acls),
-            took(self.duration_ms)
+            self.took()
         )
     }
 }
@@ -416,24 +417,9 @@ fn fitted(line: &str) -> String {
     format!("{line:.0$}...\n", COLUMNS_MAX - 3)
 }
 
-/// Returns `0.04s`, `12.3s` or `7m05s`.
-pub fn took(ms: i64) -> String {
-    match ms {
-        ..10_000 => format!("{}.{:02}s", ms / 1_000, ms % 1_000 / 10),
-        10_000..60_000 => format!("{}.{}s", ms / 1_000, ms % 1_000 / 100),
-        _ => format!("{}m{:02}s", ms / 60_000, ms % 60_000 / 1_000),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_are_formatted_compactly() {
-        let shown = [0, 45, 1_234, 59_999, 60_000, 425_999].map(took);
-        assert_eq!(shown, ["0.00s", "0.04s", "1.23s", "59.9s", "1m00s", "7m05s"]);
-    }
 
     #[test]
     fn convergence_time_is_derived_from_the_next_entry_or_the_live_hosts() {

@@ -1,9 +1,11 @@
 //! The description of the snapshot that a plan was made against.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::printable;
+use treekeeper_model::{brief_duration, printable};
 use treekeeper_sync::snapshot::Snapshot;
 
 /// A snapshot, as reported with a plan.
@@ -27,7 +29,7 @@ impl SnapshotReport {
         }
     }
 
-    /// Returns `a snapshot of 2026-01-02T03:04:05Z, 5 minutes old`.
+    /// Returns `a snapshot of 2026-01-02T03:04:05Z, 5m old`.
     pub fn reported(&self) -> String {
         format!("a snapshot from {}, {}", self.taken, age(self.age_seconds))
     }
@@ -35,16 +37,14 @@ impl SnapshotReport {
 
 /// Formats an age, as precisely as matters.
 fn age(seconds: Option<i64>) -> String {
-    const MINUTE: i64 = 60;
-    const HOUR: i64 = 60 * MINUTE;
-    const DAY: i64 = 24 * HOUR;
     match seconds {
         None => "of unknown age".to_owned(),
-        Some(seconds) if seconds < -MINUTE => "dated in the future, which indicates clock skew".to_owned(),
-        Some(seconds) if seconds < 2 * MINUTE => "just taken".to_owned(),
-        Some(seconds) if seconds < 2 * HOUR => format!("{} minutes old", seconds / MINUTE),
-        Some(seconds) if seconds < 2 * DAY => format!("{} hours old", seconds / HOUR),
-        Some(seconds) => format!("{} days old", seconds / DAY),
+        Some(..-60) => "dated in the future, which indicates clock skew".to_owned(),
+        Some(..120) => "just taken".to_owned(),
+        Some(seconds) => format!(
+            "{} old",
+            brief_duration(Duration::from_secs(seconds.unsigned_abs()))
+        ),
     }
 }
 
@@ -55,18 +55,10 @@ mod tests {
     #[test]
     fn snapshot_age_is_rounded_to_a_readable_unit() {
         let reported = [-61, -1, 119, 120, 7_199, 7_200, 172_799, 172_800].map(|seconds| age(Some(seconds)));
+        assert!(reported[0].starts_with("dated in the future"));
         assert_eq!(
-            reported,
-            [
-                "dated in the future, which indicates clock skew",
-                "just taken",
-                "just taken",
-                "2 minutes old",
-                "119 minutes old",
-                "2 hours old",
-                "47 hours old",
-                "2 days old"
-            ]
+            reported[1..].join(", "),
+            "just taken, just taken, 2m old, 119m old, 2h old, 47h old, 2d old"
         );
         assert_eq!(age(None), "of unknown age");
     }

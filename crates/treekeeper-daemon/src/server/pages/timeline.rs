@@ -3,10 +3,11 @@
 //! A deployment shows only a verdict that is recorded.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use treekeeper_app::service::Answer;
 use treekeeper_core::promotion::VerdictState;
-use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, KnownDeployment, took};
+use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, KnownDeployment};
 use treekeeper_core::status::{Cause, ClusterStatus};
 use treekeeper_model::Revision;
 use treekeeper_model::history::Kind;
@@ -121,7 +122,10 @@ impl Timeline {
 
 impl Row {
     pub(super) fn converged_in(&self) -> String {
-        self.converge_ms.map(took).unwrap_or_default()
+        let duration = self
+            .converge_ms
+            .map(|ms| Duration::from_millis(ms.max(0).unsigned_abs()));
+        duration.map(treekeeper_model::brief_duration).unwrap_or_default()
     }
 
     /// Returns the color of the row's dot.

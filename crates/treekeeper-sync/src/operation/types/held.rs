@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_model::code::Code;
 use treekeeper_model::lock_queue::Contender;
 use treekeeper_model::remedy::{CandidateRemedy, Remedy, Retry};
-use treekeeper_model::{printable, quoted};
+use treekeeper_model::{brief_duration, printable, quoted};
 
 /// A treekeeper that holds the lock for longer than this may hang: most syncs take seconds.
 const OLD: Duration = Duration::from_secs(300);
@@ -62,7 +62,12 @@ impl fmt::Display for LockHeld {
 fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for: Duration) -> fmt::Result {
     if let (Some(syncer), Some(_)) = (holder.syncer(), holder.session()) {
         let by = printable(&syncer.by);
-        return write!(formatter, "{by} (pid {}) for {}", syncer.pid, Span(held_for));
+        return write!(
+            formatter,
+            "{by} (pid {}) for {}",
+            syncer.pid,
+            brief_duration(Duration::from_secs(held_for.as_secs()))
+        );
     }
     let path = printable(&holder.path);
     let data = quoted(&holder.data);
@@ -70,24 +75,10 @@ fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for
         Some(session) => write!(
             formatter,
             "{path} (session 0x{session:x}, data {data}) for {}",
-            Span(held_for)
+            brief_duration(Duration::from_secs(held_for.as_secs()))
         ),
         None if holder.stat.fault().is_some() => write!(formatter, "{path}, which cannot be read"),
         None => write!(formatter, "{path} (created manually, never expires, data {data})"),
-    }
-}
-
-/// A duration, displayed in the largest unit that is precise enough.
-struct Span(Duration);
-
-impl fmt::Display for Span {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.as_secs() {
-            seconds @ 0..120 => write!(formatter, "{seconds} s"),
-            seconds @ 120..7_200 => write!(formatter, "{} min", seconds / 60),
-            seconds @ 7_200..172_800 => write!(formatter, "{} h", seconds / 3_600),
-            seconds => write!(formatter, "{} days", seconds / 86_400),
-        }
     }
 }
 

@@ -64,11 +64,11 @@ fn write_bytes(out: &mut impl Write, bytes: &[u8], secrets: Secrets<'_>) -> fmt:
         string(out, &secrets.text(text))?;
         return out.write_str("}");
     }
-    out.write_str("{\"hex\":\"")?;
-    for byte in &*secrets.bytes(bytes) {
-        write!(out, "{byte:02x}")?;
-    }
-    out.write_str("\"}")
+    write!(
+        out,
+        "{{\"hex\":\"{}\"}}",
+        treekeeper_model::hex(&secrets.bytes(bytes))
+    )
 }
 
 /// Writes text; lone surrogates, which strict readers refuse, become U+FFFD.

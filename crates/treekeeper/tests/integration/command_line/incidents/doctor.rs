@@ -49,15 +49,17 @@ fn reported(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
 }
 
 fn without_times(text: &str) -> String {
-    let text = text.replace("less than 1 ms", "0 ms");
+    let is_time = |word: &str| {
+        let number = word.trim_end().trim_end_matches([';', ':']).strip_suffix('s');
+        number.is_some_and(|number| number.trim_end_matches('m').parse::<u32>().is_ok())
+    };
     let mut out = String::new();
-    for part in text.split_inclusive(" ms") {
-        let start = part.trim_end_matches(" ms");
-        let kept = start.trim_end_matches(|character: char| character.is_ascii_digit());
-        if part.ends_with(" ms") && kept.len() < start.len() {
-            out.push_str(&format!("{kept}N ms"))
+    for word in text.split_inclusive([' ', '\n']) {
+        if is_time(word) && (out.ends_with(" in ") || out.trim_end().ends_with("round trip:")) {
+            out += "N ms";
+            out += &word[word.find('s').unwrap() + 1..];
         } else {
-            out.push_str(part)
+            out += word;
         }
     }
     out

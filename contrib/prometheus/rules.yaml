@@ -42,7 +42,12 @@ groups:
           summary: No reconciliation has succeeded for ten minutes
           description: Check the treekeeper log or /readyz for the cause.
       - alert: TreekeeperOutOfSync
-        expr: max without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state=~"applying|blocked|pending"} unless ignoring (treekeeper_state, status, reason) treekeeper_sync_status{reason="waiting"}) == 1
+        # A stop, a pause and a live failure have alerts of their own.
+        expr: |
+          max without (instance, pod, status, reason) (
+            treekeeper_sync_status{reason=~"applying|blocked|pinned|pending"}
+            unless ignoring (status, reason) treekeeper_health_status{reason=~"stopped|paused|failed"}
+          ) == 1
         for: 15m
         labels:
           severity: warning
@@ -57,14 +62,21 @@ groups:
           summary: ALL STOP is set
           description: "`treekeeper status` shows who set it and why; `treekeeper resume` lifts it."
       - alert: TreekeeperStalled
-        expr: max without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state="stalled"}) == 1
+        expr: |
+          max without (instance, pod, status, reason) (
+            treekeeper_sync_status{reason="stalled"}
+            unless ignoring (status, reason) treekeeper_health_status{reason=~"stopped|paused|failed"}
+          ) == 1
         labels:
           severity: critical
         annotations:
           summary: treekeeper has been stalled for ten minutes
           description: "Check `treekeeper status` and the log for the cause."
       - alert: TreekeeperStateUnknown
-        expr: min without (instance, pod, node, pod_template_hash, controller_revision_hash, treekeeper_state) (treekeeper_state{treekeeper_state="unknown"}) == 1
+        expr: |
+          min without (instance, pod, node, pod_template_hash, controller_revision_hash) (
+            max without (treekeeper_state) (treekeeper_state{treekeeper_state=~"unknown|unreachable"})
+          ) == 1
         for: 5m
         labels:
           severity: critical

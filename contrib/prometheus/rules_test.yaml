@@ -16,9 +16,9 @@ tests:
         values: 0+60x240
       - series: treekeeper_git_last_success_timestamp_seconds{instance="b"}
         values: 0x240
-      - series: treekeeper_state{instance="a",treekeeper_state="in-sync"}
+      - series: treekeeper_state{instance="a",treekeeper_state="ok"}
         values: 1x240
-      - series: treekeeper_state{instance="a",treekeeper_state="pending"}
+      - series: treekeeper_sync_status{instance="a",status="out-of-sync",reason="pending"}
         values: 0 1x10 0x229
       - series: treekeeper_stopped{instance="a"}
         values: 0x240
@@ -139,9 +139,9 @@ tests:
         values: 60x240
       - series: treekeeper_git_last_success_timestamp_seconds{instance="a"}
         values: 60x240
-      - series: treekeeper_state{instance="a",treekeeper_state="blocked"}
+      - series: treekeeper_sync_status{instance="b",status="out-of-sync",reason="blocked"}
         values: 1x240
-      - series: treekeeper_state{instance="a",treekeeper_state="stalled"}
+      - series: treekeeper_sync_status{instance="a",status="out-of-sync",reason="stalled"}
         values: 1x240
       - series: treekeeper_paused{instance="a"}
         values: 1x240
@@ -203,7 +203,7 @@ tests:
     input_series:
       - series: treekeeper_build_info{instance="a"}
         values: 1x120
-      - series: treekeeper_state{instance="a",cluster="prod-1",treekeeper_state="pending"}
+      - series: treekeeper_state{instance="a",cluster="prod-1",treekeeper_state="waiting"}
         values: 1x120
       - series: treekeeper_sync_status{instance="a",cluster="prod-1",status="out-of-sync",reason="waiting"}
         values: 1x120
@@ -224,6 +224,8 @@ tests:
       - series: treekeeper_state{instance="a",treekeeper_state="unknown"}
         values: 1x30
       - series: treekeeper_state{instance="b",treekeeper_state="unknown"}
+        values: 0x30
+      - series: treekeeper_state{instance="b",treekeeper_state="unreachable"}
         values: 0x15 1x14
     promql_expr_test:
       - expr: count(ALERTS{alertname="TreekeeperStateUnknown",alertstate="firing"}) or vector(0)
@@ -234,6 +236,21 @@ tests:
         eval_time: 25m
         exp_samples:
           - value: 1
+  - name: a stop explains why a cluster is behind or stalled
+    interval: 1m
+    input_series:
+      - series: treekeeper_sync_status{cluster="a",status="out-of-sync",reason="blocked"}
+        values: 1x30
+      - series: treekeeper_health_status{cluster="a",status="suspended",reason="stopped"}
+        values: 1x30
+      - series: treekeeper_sync_status{cluster="b",status="out-of-sync",reason="stalled"}
+        values: 1x30
+      - series: treekeeper_health_status{cluster="b",status="suspended",reason="stopped"}
+        values: 1x30
+    promql_expr_test:
+      - expr: ALERTS{alertname!="TreekeeperDown"}
+        eval_time: 30m
+        exp_samples: []
   - name: a stopped cluster asks git for nothing
     interval: 1m
     input_series:

@@ -336,9 +336,9 @@ pub(crate) fn needs_next_steps(ended: &Conclusion) -> bool {
     matches!(ended.exit, Exit::Unhealthy | Exit::Stopped)
 }
 
-/// Adds the stop that a failure has caused, and the next steps. `state` is the exit code of the cluster's status.
-pub(crate) fn add_next_steps(ended: &mut Conclusion, state: Exit, steps: impl Iterator<Item = Phrase>) {
-    if ended.exit == Exit::Unhealthy && state == Exit::Stopped {
+/// Adds the stop that a failure has caused, and the next steps.
+pub(crate) fn add_next_steps(ended: &mut Conclusion, is_stopped: bool, steps: impl Iterator<Item = Phrase>) {
+    if ended.exit == Exit::Unhealthy && is_stopped {
         ended.lines.push(Line::Warning(
             "the cluster is stopped (ALL STOP) and does not deploy new commits until it is resumed"
                 .to_owned(),

@@ -6,7 +6,6 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_core::report::published::Published;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_sync::action::Overrides;
@@ -73,12 +72,6 @@ impl DaemonClient {
             exit: Exit::Done,
         };
         let text = match query {
-            Query::Status { .. } => {
-                let status =
-                    Published::deserialize(&report).map_err(|error| self.unexpected_response(error))?;
-                output.exit = if view.exit_code { status.exit() } else { Exit::Done };
-                Some(status.text())
-            }
             Query::Audit => AuditReport::deserialize(&report)
                 .ok()
                 .map(|log| log.entries.iter().map(AuditEntry::text).collect()),

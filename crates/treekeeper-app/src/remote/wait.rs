@@ -1,7 +1,6 @@
 //! `sync --wait` through a daemon.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{HostsState, Verdict};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::published::Published;
@@ -37,7 +36,7 @@ impl Wait {
                 hosts,
                 verdict,
                 rechecked,
-                is_stopped: last.exit() == Exit::Stopped,
+                is_stopped: last.is_stopped(),
             }))
         };
 
@@ -45,7 +44,7 @@ impl Wait {
         if needs_next_steps(&ended) {
             add_next_steps(
                 &mut ended,
-                last.exit(),
+                last.is_stopped(),
                 last.next_steps.iter().map(NextStep::phrase),
             );
         }

@@ -53,7 +53,7 @@ pub enum Answer {
 #[derive(Debug)]
 pub struct StatusAnswer {
     pub status: Box<ClusterStatus>,
-    /// Whether the JSON uses the daemon's format.
+    /// Whether a daemon has published the status, so that the text shows its times.
     pub is_published: bool,
     pub subjects: Subjects,
     pub warnings: Vec<String>,
@@ -272,30 +272,16 @@ impl Answer {
                 Reply::ok(WithCommits { report, commits }).with("plan", json.trim_end()) + "\n"
             }
             Answer::Znode(seen) => Reply::ok(&seen.report).with("properties", &seen.properties) + "\n",
-            Answer::Status(answer) => match (&answer.problem, answer.status.local(reader)) {
-                (Some(problem), _) => {
-                    // The error reply also carries the summary fields of a status.
-                    let mut reply =
-                        serde_json::to_value(problem.reply_for(reader)).map_err(|_| fmt::Error)?;
-                    let status = &answer.status;
-                    let parts = serde_json::json!({
-                        "condition": status.summary(),
-                        "sync": status.sync(),
-                        "health": status.health(),
-                        "sentence": status.sentence(),
-                    });
-                    if let Some(reply) = reply.as_object_mut()
-                        && let Some(parts) = parts.as_object()
-                    {
-                        reply.extend(parts.clone());
-                    }
-                    json(&reply)?
+            Answer::Status(answer) => {
+                let mut reply = answer.status.reply(reader);
+                if let Some(problem) = &answer.problem {
+                    let error = problem.reply_for(reader);
+                    reply.outcome = error.outcome;
+                    reply.codes = error.codes;
+                    reply.body.error = Some(error.body);
                 }
-                // A status has two JSON formats: that of a local command, and the one that a daemon
-                // publishes.
-                (None, Some(local)) if !answer.is_published => json(&local)?,
-                (None, _) => json(&answer.status.published(reader))?,
-            },
+                json(&reply)?
+            }
             Answer::Monitor(answer) => json(&MonitorReport::reply(
                 &answer.status.finding(Timestamp::now()),
                 Some(&answer.status),

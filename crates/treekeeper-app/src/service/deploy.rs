@@ -11,6 +11,7 @@ use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::observation::Records;
 use treekeeper_core::promotion::{Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::status::State;
 use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::action::Step;
@@ -115,7 +116,11 @@ impl ClusterService {
             && let Ok(Answer::Status(StatusAnswer { status, .. })) =
                 Box::pin(self.answer(&Query::Status { fetch: false }, &Self::unread_updates(), cancel)).await
         {
-            add_next_steps(&mut ended, status.exit(), status.steps().iter().map(Step::phrase));
+            add_next_steps(
+                &mut ended,
+                status.state() == State::Stopped,
+                status.steps().iter().map(Step::phrase),
+            );
         }
         Ok(ended)
     }

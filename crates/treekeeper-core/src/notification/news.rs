@@ -20,7 +20,7 @@ use crate::report::fleet::{approval_required, stage_stuck};
 use crate::report::status::capitalized;
 use crate::status::drift::Drift;
 use crate::status::reading::ReadingWithDrift;
-use crate::status::{ClusterStatus, Kind, Summary};
+use crate::status::{ClusterStatus, Condition, Kind};
 
 /// The most failing hosts that are remembered by name.
 const FAILING_MAX: usize = 200;
@@ -498,9 +498,9 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phr
     );
 
     // A stall is not news while a hold, a failure or a blocker explains it.
-    let stalled = match report.summary() {
+    let stalled = match report.leading().map(Condition::kind) {
         _ if !report.has(Kind::Stalled) => Some(false),
-        Summary::Stalled | Summary::Unknown => Some(true),
+        Some(Kind::Stalled | Kind::Unreachable | Kind::Broken) => Some(true),
         _ => None,
     };
     let is_stopped = report.has(Kind::Stopped);
@@ -537,7 +537,7 @@ fn returned_changes(report: &ClusterStatus) -> String {
 /// Returns the refused commit and the reasons; `None` if the sync only waits for hosts.
 fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     // A failed commit has an event of its own.
-    let is_refused = report.summary() == Summary::Blocked
+    let is_refused = report.is_blocked()
         && !report.has(Kind::BlockedByHosts)
         && (report.codes() != [Code::FAILED_COMMIT] || report.holds_successor());
     if !is_refused {

@@ -6,7 +6,7 @@ use treekeeper_model::short_version;
 
 use super::shown;
 use crate::promotion::VerdictState;
-use crate::status::{ClusterStatus, Kind, Summary};
+use crate::status::{ClusterStatus, Kind};
 
 /// The longest text that every forge accepts, in characters; an ellipsis may follow.
 const TEXT_MAX: usize = 130;
@@ -86,7 +86,6 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
     report.observed_at()?;
     let commit = report.target()?.clone();
     let is_deployed = report.commit() == Some(&commit);
-    let is_held = matches!(report.summary(), Summary::Stopped | Summary::Paused);
     let reason = report
         .blockers()
         .first()
@@ -103,7 +102,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
             (Progress::Pending, "Deployed; a reload is owed.")
         }
         true if until == Until::Applied => (Progress::Success, "Deployed."),
-        true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
+        true if report.is_held() => (Progress::Pending, "Deployed; host deploys are on hold."),
         true if report.hosts_unknown().is_some() => {
             (Progress::Pending, "Deployed; the state of the hosts is unknown.")
         }
@@ -113,9 +112,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         }
         true if report.hosts().is_empty() => (Progress::Success, "Deployed."),
         true => (Progress::Success, "Deployed to all hosts."),
-        false if report.summary() == Summary::Blocked && !report.has(Kind::BlockedByHosts) => {
-            (Progress::Failure, &*reason)
-        }
+        false if report.is_blocked() && !report.has(Kind::BlockedByHosts) => (Progress::Failure, &*reason),
         false => (Progress::Pending, "Waiting to be deployed."),
     };
 

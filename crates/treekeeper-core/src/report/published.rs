@@ -1,38 +1,33 @@
-//! The status of a daemon as its clients parse it. The daemon may be another release, so unknown fields are ignored.
+//! The status of a daemon as its clients parse it. It has only the fields that they need.
 
 use serde::Deserialize;
 use treekeeper_model::cluster::{
     ClusterReading, Deploying, HOSTS_PATH, Host, HostRecords, HostsNode, RosterEntry,
 };
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
-use treekeeper_sync::gate::{HostConvergence, HostRules};
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::gate::HostConvergence;
 
-use crate::outcome::exit::Exit;
 use crate::promotion::{HostsState, Verdict};
-use crate::report::status::{HoldReport, NextStep};
+use crate::report::status::NextStep;
 use crate::status::hosts::HostState;
-use crate::status::{Health, HealthReason};
+use crate::status::{Health, HealthReason, SyncReason, SyncStatus};
 
 /// A published status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Published {
-    state: String,
     sentence: String,
+    sync: SyncStatus,
     health: Health,
     commit: Option<String>,
     target: Option<String>,
     version: Option<String>,
     blockers: Vec<String>,
     hosts: Vec<PublishedHost>,
-    hosts_unknown: Option<String>,
     missing: Vec<MissingHost>,
-    /// `None` for a daemon before 0.7.0.
+    /// `None` while the daemon cannot read the cluster.
     convergence: Option<HostConvergence>,
-    holds: Vec<HoldReport>,
-    failed_deploy: Option<serde_json::Value>,
-    /// Empty for a daemon before 0.6.0.
+    stopped: bool,
     pub next_steps: Vec<NextStep>,
     /// The verdict on the newest deployment.
     pub verdict: Option<Verdict>,
@@ -54,41 +49,18 @@ struct MissingHost {
 }
 
 impl Published {
-    /// Returns the text for a daemon that is too old to render it; safe to print.
-    pub fn text(&self) -> String {
-        let mut lines = vec![self.sentence.clone(), format!("state     {}", self.state)];
-        lines.extend(
-            self.verdict
-                .iter()
-                .map(|it| format!("health    {}", it.sentence())),
-        );
-        lines.extend(self.commit.iter().map(|commit| format!("deployed  {commit:.12}")));
-        lines.extend(self.blockers.iter().map(|reason| format!("blocked   {reason}")));
-        lines.extend(self.holds.iter().map(HoldReport::row));
-        let version = |host: &PublishedHost| host.version.clone().unwrap_or("no version".to_owned());
-        lines.extend(
-            self.hosts
-                .iter()
-                .map(|host| format!("host      {}  {:.12}", host.name, version(host))),
-        );
-        lines
-            .iter()
-            .map(|line| printable(line).into_owned() + "\n")
-            .collect()
-    }
-
     /// Returns the hosts' progress with a commit; `None` while the daemon reports another commit.
     pub fn hosts_at(&self, commit: &str) -> Option<HostsState> {
         let is_there = self.commit.as_deref() == Some(commit)
             || (self.target.as_deref() == Some(commit)
                 && self.blockers.is_empty()
-                && self.state != "pending");
+                && !matches!(self.sync.reason, Some(SyncReason::Pending | SyncReason::Waiting)));
         if !is_there {
             return None;
         }
         let state = match &self.convergence {
             Some(hosts) => hosts.into(),
-            None => self.hosts_of_older_daemon(),
+            None => HostsState::Unknown(self.sentence.clone()),
         };
         let safe = |text: String| printable(&text).into_owned();
         Some(match state {
@@ -99,29 +71,9 @@ impl Published {
         })
     }
 
-    /// Judges the hosts by the default rules, since an older daemon publishes neither its rules nor its result.
-    fn hosts_of_older_daemon(&self) -> HostsState {
-        if self.failed_deploy.is_some() && self.state == "stopped" {
-            return HostsState::Failed(self.sentence.clone());
-        }
-        match (self.hosts(), self.hosts_unknown.clone()) {
-            (Err(why), _) | (_, Some(why)) => HostsState::Unknown(why),
-            _ if self.version != self.commit => HostsState::Converging,
-            (Ok(cluster), None) => {
-                (&HostConvergence::of(&cluster, &HostRules::default(), Timestamp::UNIX_EPOCH)).into()
-            }
-        }
-    }
-
-    /// Returns the exit code of `status --exit-code`.
-    pub fn exit(&self) -> Exit {
-        match self.state.as_str() {
-            "in-sync" | "standby" => Exit::Done,
-            "stopped" => Exit::Stopped,
-            "converging" => Exit::NotConverged,
-            "observing" | "unknown" => Exit::Unknown,
-            _ => Exit::Differences,
-        }
+    /// Returns whether ALL STOP is known to be set now.
+    pub fn is_stopped(&self) -> bool {
+        self.stopped && self.health.reason != Some(HealthReason::Unreachable)
     }
 
     /// Returns the cluster version and the hosts, by which `monitor` judges one host.
@@ -210,7 +162,16 @@ mod tests {
             sentence: "a\u{1b}[2J".to_owned(),
             ..Published::default()
         };
-        assert!(!published.text().contains('\u{1b}'));
-        assert!(published.hosts().is_err());
+        assert!(!published.hosts().unwrap_err().contains('\u{1b}'));
+    }
+
+    #[test]
+    fn hosts_are_unknown_during_an_outage() {
+        let status = serde_json::json!({ "commit": "c0ffee", "convergence": null, "sentence": "Away." });
+        let published: Published = serde_json::from_value(status).unwrap();
+        assert_eq!(
+            published.hosts_at("c0ffee"),
+            Some(HostsState::Unknown("Away.".to_owned()))
+        );
     }
 }

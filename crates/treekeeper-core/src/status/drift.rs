@@ -73,9 +73,6 @@ struct DriftCounts {
     changed: usize,
     missing: usize,
     extra: usize,
-    /// The same as `extra`, named after the other client's action. Likewise, `deleted` is the same as `missing`.
-    created: usize,
-    deleted: usize,
     /// The number of ACLs that differ from their rules, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     acls: Option<usize>,
@@ -90,8 +87,6 @@ impl Serialize for Drift {
                 changed: counts.set,
                 missing: counts.create,
                 extra: counts.delete,
-                created: counts.delete,
-                deleted: counts.create,
                 acls: Some(counts.acl).filter(|count| *count > 0),
             }),
         };

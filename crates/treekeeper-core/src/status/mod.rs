@@ -19,9 +19,7 @@ use std::sync::Arc;
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
-pub use parts::{
-    ClusterCondition, Health, HealthReason, HealthState, Summary, SyncReason, SyncState, SyncStatus,
-};
+pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
@@ -77,27 +75,6 @@ impl ClusterStatus {
     /// Returns the next steps, the safest first.
     pub fn steps(&self) -> Vec<Step> {
         next::steps(&self.conditions)
-    }
-
-    /// Returns the steps that `-v` and JSON list.
-    pub fn listed_steps(&self) -> Vec<Step> {
-        next::with_ways_to_end_drift(self.steps(), self.repairable().as_ref())
-    }
-
-    /// Returns the deployed commit, if a repair would revert the drift without an override.
-    fn repairable(&self) -> Option<Revision> {
-        let reading = self.reading()?;
-        let Drift::Known(counts) = &reading.drift else {
-            return None;
-        };
-        // Deletions have gates of their own, and whether a sync changes ACLs depends on the machine that runs it.
-        let is_plain = counts.delete == 0 && counts.create + counts.set > 0 && reading.files.is_none();
-        // Over a failed tree, drift may be the hotfix.
-        let is_safe = !self.has(Kind::Stopped) && self.failed_tree().is_none();
-        if !is_plain || !is_safe {
-            return None;
-        }
-        reading.cluster().current()
     }
 
     /// Returns the steps that a screen shows: those of the most urgent condition.

@@ -1,4 +1,4 @@
-//! The released words for a cluster: its sync status, its health, their summary, and its state.
+//! The words for a cluster: its sync status, its health and its state.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -119,39 +119,6 @@ pub enum HealthReason {
     NoVerdict,
 }
 
-/// The state of a cluster: the first of these that applies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr, VariantArray)]
-#[serde(rename_all = "kebab-case")]
-#[strum(serialize_all = "kebab-case", const_into_str)]
-#[schemars(rename = "Condition")]
-pub enum Summary {
-    /// ALL STOP is set.
-    Stopped,
-    /// Host deploys or automatic syncs are paused.
-    Paused,
-    /// A sync has batches left.
-    Applying,
-    /// The deployed commit has failed its reload, its health check, or on a host.
-    Unhealthy,
-    /// The newest commit cannot be deployed until a blocker is resolved.
-    Blocked,
-    /// Nothing has succeeded for ten minutes.
-    Stalled,
-    /// A newer commit waits for a manual sync, for the next attempt, or for its stage.
-    Pending,
-    /// Other clients have changed the tree since the commit was deployed.
-    Drifted,
-    /// The tree could not be compared with the deployed commit, or the health is unknown. Without ZooKeeper, it replaces every state.
-    Unknown,
-    /// Hosts are converging on the deployed commit, or a reload is running.
-    Converging,
-    /// The cluster is in sync, and another replica leads.
-    Standby,
-    /// The first poll or a comparison of the tree is still due.
-    Observing,
-    InSync,
-}
-
 impl SyncStatus {
     pub(super) fn of(fault: Option<(SyncReason, Phrase)>) -> SyncStatus {
         let (reason, message) = fault.unzip();
@@ -190,13 +157,24 @@ impl Health {
     }
 }
 
-/// The state of a cluster in the fleet, the most troubled first.
+/// The state of a cluster as one word, the most troubled first.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+    VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case", const_into_str)]
-pub enum ClusterCondition {
+pub enum State {
     Unreachable,
     Stopped,
     /// The newest commit that the cluster deployed has failed.
@@ -217,15 +195,15 @@ pub enum ClusterCondition {
     /// The cluster's next commit waits for an approval, a window or its turn.
     Waiting,
     Ok,
-    /// The cluster's tree cannot be compared, or its health is not known.
+    /// The cluster's tree cannot be compared, its health is not known, or its daemon is down.
     #[serde(other)]
     Unknown,
 }
 
-impl ClusterCondition {
+impl State {
     /// Returns whether the cluster needs an operator's attention.
     pub fn is_troubled(self) -> bool {
-        self <= ClusterCondition::Paused || self == ClusterCondition::Unknown
+        self <= State::Paused || self == State::Unknown
     }
 
     /// Returns the key that sorts the most troubled state first.

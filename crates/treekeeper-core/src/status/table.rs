@@ -1,138 +1,145 @@
-//! The meaning of each condition in the released views, and the ranking of each view (docs/reference/states.md).
+//! The table that gives each condition its meaning and its rank (docs/reference/states.md).
 
 use super::ClusterStatus;
 use super::condition::Condition;
 use super::condition::Kind::{self, *};
-use super::parts::{ClusterCondition, Health, HealthReason, Summary, SyncReason, SyncStatus};
+use super::parts::{Health, HealthReason, State, SyncReason, SyncStatus};
+use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
 use crate::promotion::Verdict;
 
-/// The meaning of a condition in each view; `None` if it does not affect that view.
+/// A rank and a value; `None` if the condition does not affect the column. The lowest rank that holds decides.
+type Cell<T> = Option<(u8, T)>;
+
+/// The row of a condition.
 struct Meaning {
-    sync: Option<SyncReason>,
-    health: Option<HealthReason>,
-    word: ClusterCondition,
-    /// The JSON field `condition`, and the exit code of `status --exit-code`.
-    summary: Option<(Summary, Exit)>,
+    /// Ranked by [`State::rank`].
+    state: State,
+    /// The exit code of `status --exit-code`. Its rank also chooses the headline.
+    exit: Cell<Exit>,
+    sync: Cell<SyncReason>,
+    health: Cell<HealthReason>,
 }
 
-/// Returns the row of a condition. The columns are the sync reason, the health reason, the word and the summary.
 #[rustfmt::skip]
 fn meaning(kind: Kind) -> Meaning {
-    use {ClusterCondition as W, Exit as X, HealthReason as H, Summary as C, SyncReason as S};
+    use {Exit as X, HealthReason as H, State as W, SyncReason as S};
 
-    let (sync, health, word, summary) = match kind {
-        Unreachable     => (Some(S::Unreachable),  Some(H::Unreachable), W::Unreachable, Some((C::Unknown, X::Unknown))),
-        Starting        => (Some(S::Observing),    Some(H::NoVerdict),   W::Unknown,     Some((C::Observing, X::Unknown))),
-        Broken          => (Some(S::Incomparable), Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
-        UnreadRecord    => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
-        Failed          => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
-        FailedOnHosts   => (None,                  Some(H::Failed),      W::Failed,      None),
-        HostsBroken     => (None,                  Some(H::Failed),      W::Failed,      None),
-        Suspect         => (None,                  None,                 W::Suspect,     None),
-        StillUnhealthy  => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
-        Unloaded        => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
-        Stopped         => (None,                  Some(H::Stopped),     W::Stopped,     Some((C::Stopped, X::Stopped))),
-        StopDue         => (None,                  None,                 W::Blocked,     None),
-        Applying        => (Some(S::Applying),     Some(H::Converging),  W::Pending,     Some((C::Applying, X::Differences))),
-        BetweenBatches  => (None,                  None,                 W::Ok,          Some((C::Paused, X::Differences))),
-        RolledBack      => (None,                  Some(H::RolledBack),  W::Failed,      None),
-        Drifted         => (Some(S::Drifted),      None,                 W::Drifted,     Some((C::Drifted, X::Differences))),
-        OffPin          => (None,                  None,                 W::Pinned,      None),
-        Pinned          => (None,                  None,                 W::Pinned,      None),
-        HostsPaused     => (None,                  Some(H::Paused),      W::Paused,      Some((C::Paused, X::Differences))),
-        SyncsPaused     => (None,                  Some(H::Paused),      W::Paused,      Some((C::Paused, X::Differences))),
-        Refused         => (None,                  None,                 W::Ok,          None),
-        Withheld        => (Some(S::Waiting),      None,                 W::Waiting,     Some((C::Pending, X::Differences))),
-        Blocked         => (Some(S::Blocked),      None,                 W::Blocked,     Some((C::Blocked, X::Differences))),
-        BlockedByPin    => (Some(S::Pinned),       None,                 W::Pinned,      Some((C::Blocked, X::Differences))),
-        BlockedByStop   => (Some(S::Blocked),      None,                 W::Stopped,     Some((C::Blocked, X::Differences))),
-        BlockedByHosts  => (Some(S::Blocked),      None,                 W::Converging,  Some((C::Blocked, X::Differences))),
-        OtherFiles      => (Some(S::Blocked),      None,                 W::Blocked,     Some((C::Blocked, X::Differences))),
-        GitDown         => (None,                  None,                 W::Ok,          None),
-        Stalled         => (Some(S::Stalled),      None,                 W::Blocked,     Some((C::Stalled, X::Differences))),
-        Behind          => (Some(S::Pending),      None,                 W::Pending,     Some((C::Pending, X::Differences))),
-        Undeployed      => (Some(S::Pending),      None,                 W::Pending,     Some((C::Pending, X::Differences))),
-        NeverSynced     => (None,                  Some(H::NeverSynced), W::Waiting,     None),
-        VersionChanged  => (Some(S::Pending),      None,                 W::Pending,     Some((C::Pending, X::Differences))),
-        Released        => (Some(S::Pending),      None,                 W::Pending,     Some((C::Pending, X::Differences))),
-        Incomparable    => (Some(S::Incomparable), None,                 W::Unknown,     Some((C::Unknown, X::Unknown))),
-        NoRepository    => (Some(S::Incomparable), None,                 W::Unknown,     Some((C::Unknown, X::Unknown))),
-        ReloadDelayed   => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
-        SearchFails     => (None,                  None,                 W::Unknown,     None),
-        Overdue         => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
-        HostsConverging => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::NotConverged))),
-        HostsAbsent     => (None,                  None,                 W::Converging,  None),
-        HostsHolding    => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::NotConverged))),
-        Reloading       => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::Unknown))),
-        Watching        => (None,                  Some(H::Watching),    W::Watching,    None),
-        Observing       => (Some(S::Observing),    None,                 W::Waiting,     Some((C::Observing, X::Unknown))),
-        HeldBack        => (Some(S::Waiting),      None,                 W::Waiting,     Some((C::Pending, X::Differences))),
-        Ungated         => (None,                  None,                 W::Ungated,     None),
-        HealingPaused   => (None,                  None,                 W::Ok,          None),
-        HostsAtFault    => (None,                  None,                 W::Ok,          None),
-        FailedInStage   => (None,                  None,                 W::Ok,          None),
-        NoDaemon        => (None,                  None,                 W::Ok,          None),
-        Unconfigured    => (None,                  None,                 W::Ok,          None),
-        Reverted        => (None,                  None,                 W::Ok,          None),
-        Locked          => (None,                  None,                 W::Ok,          None),
-        Standby         => (None,                  None,                 W::Ok,          Some((C::Standby, X::Done))),
+    let (state, exit, sync, health) = match kind {
+        Unreachable     => (W::Unreachable, Some(( 1, X::Unknown)),      Some(( 1, S::Unreachable)),  Some(( 1, H::Unreachable))),
+        Starting        => (W::Unknown,     Some(( 2, X::Unknown)),      Some(( 2, S::Observing)),    Some(( 2, H::NoVerdict))),
+        Stopped         => (W::Stopped,     Some(( 3, X::Stopped)),      None,                        Some(( 8, H::Stopped))),
+        HostsPaused     => (W::Paused,      Some(( 4, X::Differences)),  None,                        Some((15, H::Paused))),
+        BetweenBatches  => (W::Ok,          Some(( 5, X::Differences)),  None,                        None),
+        SyncsPaused     => (W::Paused,      Some(( 6, X::Differences)),  None,                        Some((16, H::Paused))),
+        Applying        => (W::Pending,     Some(( 7, X::Differences)),  Some(( 4, S::Applying)),     Some((14, H::Converging))),
+        Failed          => (W::Failed,      Some(( 8, X::Differences)),  None,                        Some(( 3, H::Failed))),
+        StillUnhealthy  => (W::Failed,      Some(( 9, X::Differences)),  None,                        Some(( 4, H::Failed))),
+        Unloaded        => (W::Failed,      Some((10, X::Differences)),  None,                        Some(( 5, H::Failed))),
+        Broken          => (W::Unknown,     Some((11, X::Unknown)),      Some(( 3, S::Incomparable)), Some(( 9, H::NoVerdict))),
+        Withheld        => (W::Waiting,     Some((12, X::Differences)),  Some(( 5, S::Waiting)),      None),
+        BlockedByPin    => (W::Pinned,      Some((13, X::Differences)),  Some(( 6, S::Pinned)),       None),
+        Blocked         => (W::Blocked,     Some((14, X::Differences)),  Some(( 7, S::Blocked)),      None),
+        BlockedByStop   => (W::Stopped,     Some((15, X::Differences)),  Some(( 8, S::Blocked)),      None),
+        BlockedByHosts  => (W::Converging,  Some((16, X::Differences)),  Some(( 9, S::Blocked)),      None),
+        OtherFiles      => (W::Blocked,     Some((17, X::Differences)),  Some((10, S::Blocked)),      None),
+        Stalled         => (W::Blocked,     Some((18, X::Differences)),  Some((11, S::Stalled)),      None),
+        Behind          => (W::Pending,     Some((19, X::Differences)),  Some((12, S::Pending)),      None),
+        Undeployed      => (W::Pending,     Some((20, X::Differences)),  Some((13, S::Pending)),      None),
+        VersionChanged  => (W::Pending,     Some((21, X::Differences)),  Some((14, S::Pending)),      None),
+        Drifted         => (W::Drifted,     Some((22, X::Differences)),  Some((15, S::Drifted)),      None),
+        Incomparable    => (W::Unknown,     Some((23, X::Unknown)),      Some((16, S::Incomparable)), None),
+        Released        => (W::Pending,     Some((24, X::Differences)),  Some((19, S::Pending)),      None),
+        Overdue         => (W::Unknown,     Some((25, X::Unknown)),      None,                        Some((12, H::NoVerdict))),
+        ReloadDelayed   => (W::Unknown,     Some((26, X::Unknown)),      None,                        Some((11, H::NoVerdict))),
+        UnreadRecord    => (W::Unknown,     Some((27, X::Unknown)),      None,                        Some((10, H::NoVerdict))),
+        HostsHolding    => (W::Converging,  Some((28, X::NotConverged)), None,                        Some((18, H::Converging))),
+        HostsConverging => (W::Converging,  Some((29, X::NotConverged)), None,                        Some((19, H::Converging))),
+        Reloading       => (W::Converging,  Some((30, X::Unknown)),      None,                        Some((20, H::Converging))),
+        NoRepository    => (W::Unknown,     Some((31, X::Unknown)),      Some((17, S::Incomparable)), None),
+        Observing       => (W::Waiting,     Some((32, X::Unknown)),      Some((18, S::Observing)),    None),
+        HeldBack        => (W::Waiting,     Some((33, X::Differences)),  Some((20, S::Waiting)),      None),
+        Standby         => (W::Ok,          Some((34, X::Done)),         None,                        None),
+        FailedOnHosts   => (W::Failed,      None,                        None,                        Some(( 6, H::Failed))),
+        HostsBroken     => (W::Failed,      None,                        None,                        Some(( 7, H::Failed))),
+        Suspect         => (W::Suspect,     None,                        None,                        None),
+        StopDue         => (W::Blocked,     None,                        None,                        None),
+        RolledBack      => (W::Failed,      None,                        None,                        Some((13, H::RolledBack))),
+        OffPin          => (W::Pinned,      None,                        None,                        None),
+        Pinned          => (W::Pinned,      None,                        None,                        None),
+        Refused         => (W::Ok,          None,                        None,                        None),
+        GitDown         => (W::Ok,          None,                        None,                        None),
+        NeverSynced     => (W::Waiting,     None,                        None,                        Some((17, H::NeverSynced))),
+        SearchFails     => (W::Unknown,     None,                        None,                        None),
+        HostsAbsent     => (W::Converging,  None,                        None,                        None),
+        Watching        => (W::Watching,    None,                        None,                        Some((21, H::Watching))),
+        Ungated         => (W::Ungated,     None,                        None,                        None),
+        HealingPaused   => (W::Ok,          None,                        None,                        None),
+        HostsAtFault    => (W::Ok,          None,                        None,                        None),
+        FailedInStage   => (W::Ok,          None,                        None,                        None),
+        NoDaemon        => (W::Ok,          None,                        None,                        None),
+        Unconfigured    => (W::Ok,          None,                        None,                        None),
+        Reverted        => (W::Ok,          None,                        None,                        None),
+        Locked          => (W::Ok,          None,                        None,                        None),
     };
-    Meaning { sync, health, word, summary }
+    Meaning { state, exit, sync, health }
 }
-
-// Each view shows the first of its conditions that holds. The words are ranked by `ClusterCondition::rank`.
-#[rustfmt::skip]
-const SYNC_RANKING: &[Kind] = &[
-    Unreachable, Starting, Broken, Applying, Withheld, BlockedByPin, Blocked, BlockedByStop, BlockedByHosts,
-    OtherFiles, Stalled, Behind, Undeployed, VersionChanged, Drifted, Incomparable, NoRepository, Observing,
-    Released, HeldBack,
-];
-#[rustfmt::skip]
-const HEALTH_RANKING: &[Kind] = &[
-    Unreachable, Starting, Failed, StillUnhealthy, Unloaded, FailedOnHosts, HostsBroken, Stopped, Broken, UnreadRecord,
-    ReloadDelayed, Overdue, RolledBack, Applying, HostsPaused, SyncsPaused, NeverSynced, HostsHolding, HostsConverging,
-    Reloading, Watching,
-];
-#[rustfmt::skip]
-const SUMMARY_RANKING: &[Kind] = &[
-    Unreachable, Starting, Stopped, HostsPaused, BetweenBatches, SyncsPaused, Applying, Failed, StillUnhealthy,
-    Unloaded, Broken, Withheld, BlockedByPin, Blocked, BlockedByStop, BlockedByHosts, OtherFiles, Stalled, Behind,
-    Undeployed, VersionChanged, Drifted, Incomparable, Released, Overdue, ReloadDelayed, UnreadRecord,
-    HostsHolding, HostsConverging, Reloading, NoRepository, Observing, HeldBack, Standby,
-];
 
 impl Condition {
     /// Returns the state that this condition calls for.
-    pub fn word(&self) -> ClusterCondition {
-        meaning(self.kind()).word
+    pub fn state(&self) -> State {
+        meaning(self.kind()).state
     }
 }
 
 impl ClusterStatus {
-    fn first_of(&self, ranking: &[Kind]) -> Option<&Condition> {
-        ranking.iter().find_map(|kind| self.find(*kind))
+    /// Returns the most troubled of the states that apply.
+    pub fn state(&self) -> State {
+        let states = self.conditions.iter().map(Condition::state);
+        match states.min_by_key(|state| state.rank()).unwrap_or(State::Ok) {
+            // Nothing deploys the next commit or notices a failure, so the cluster must not look well.
+            State::Ok | State::Watching if self.daemon() == DaemonPresence::Down => State::Unknown,
+            state => state,
+        }
+    }
+
+    /// Returns the exit code of `status --exit-code`.
+    pub fn exit(&self) -> Exit {
+        match self.first(|row| row.exit).map_or(Exit::Done, |(_, exit)| exit) {
+            Exit::Done if self.daemon() == DaemonPresence::Down => Exit::Unknown,
+            exit => exit,
+        }
+    }
+
+    /// Returns the condition that determines the headline and the exit code.
+    pub fn leading(&self) -> Option<&Condition> {
+        self.first(|row| row.exit).map(|(condition, _)| condition)
+    }
+
+    /// Returns whether a stop, or a pause of hosts or syncs, is the leading condition.
+    pub fn is_held(&self) -> bool {
+        matches!(
+            self.leading().map(Condition::kind),
+            Some(Stopped | HostsPaused | BetweenBatches | SyncsPaused)
+        )
+    }
+
+    /// Returns whether the next commit is blocked, and no hold or live failure comes first.
+    pub fn is_blocked(&self) -> bool {
+        self.leading()
+            .is_some_and(|leading| leading.blocked().is_some() || leading.kind() == OtherFiles)
     }
 
     /// Returns whether the cluster has the right commit and tree.
     pub fn sync(&self) -> SyncStatus {
-        SyncStatus::of(
-            self.first_of(SYNC_RANKING)
-                .and_then(|first| Some((meaning(first.kind()).sync?, first.message()))),
-        )
-    }
-
-    /// Returns the condition that determines the health.
-    pub(crate) fn health_condition(&self) -> Option<&Condition> {
-        self.first_of(HEALTH_RANKING)
+        let first = self.first(|row| row.sync);
+        SyncStatus::of(first.map(|(condition, reason)| (reason, condition.message())))
     }
 
     /// Returns whether the deployment works.
     pub fn health(&self) -> Health {
-        let mut health = Health::of(
-            self.health_condition()
-                .and_then(|first| Some((meaning(first.kind()).health?, first.message()))),
-        );
+        let first = self.first(|row| row.health);
+        let mut health = Health::of(first.map(|(condition, reason)| (reason, condition.message())));
         if health.reason.is_none() && self.has(Kind::Suspect) {
             health.message = "the cluster's own check has not failed".into();
         } else if health.reason.is_none() {
@@ -141,34 +148,18 @@ impl ClusterStatus {
         health
     }
 
-    /// Returns the condition that determines the summary and the exit code.
-    pub fn leading(&self) -> Option<&Condition> {
-        self.first_of(SUMMARY_RANKING)
+    /// Returns the condition that determines the health.
+    pub(crate) fn health_condition(&self) -> Option<&Condition> {
+        self.first(|row| row.health).map(|(condition, _)| condition)
     }
 
-    fn outcome(&self) -> (Summary, Exit) {
-        self.leading()
-            .and_then(|first| meaning(first.kind()).summary)
-            .unwrap_or((Summary::InSync, Exit::Done))
-    }
-
-    /// Returns the summary of the sync status and the health.
-    pub fn summary(&self) -> Summary {
-        self.outcome().0
-    }
-
-    /// Returns the exit code of `status --exit-code`.
-    pub fn exit(&self) -> Exit {
-        self.outcome().1
-    }
-
-    /// Returns the most troubled of the states that apply.
-    pub fn word(&self) -> ClusterCondition {
+    /// Returns the condition with the lowest rank in a column, and its value there.
+    fn first<T>(&self, column: fn(Meaning) -> Cell<T>) -> Option<(&Condition, T)> {
         self.conditions
             .iter()
-            .map(Condition::word)
-            .min_by_key(|word| word.rank())
-            .unwrap_or(ClusterCondition::Ok)
+            .filter_map(|condition| Some((condition, column(meaning(condition.kind()))?)))
+            .min_by_key(|(_, (rank, _))| *rank)
+            .map(|(condition, (_, value))| (condition, value))
     }
 }
 
@@ -178,25 +169,17 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn each_view_ranks_exactly_its_own_conditions() {
-        for kind in Kind::VARIANTS {
-            let row = meaning(*kind);
-            assert_eq!(
-                [row.sync.is_some(), row.health.is_some(), row.summary.is_some()],
-                [SYNC_RANKING, HEALTH_RANKING, SUMMARY_RANKING].map(|ranking| ranking.contains(kind)),
-                "{kind:?}"
-            );
-        }
+    fn has_distinct_ranks<T>(column: fn(Meaning) -> Cell<T>) -> bool {
+        let cells = Kind::VARIANTS.iter().filter_map(|kind| column(meaning(*kind)));
+        let mut ranks: Vec<u8> = cells.map(|(rank, _)| rank).collect();
+        ranks.sort_unstable();
+        ranks.is_sorted_by(|earlier, later| earlier < later)
     }
 
     #[test]
-    fn a_client_derives_the_exit_code_from_the_summary() {
-        for kind in SUMMARY_RANKING.iter().filter(|kind| **kind != Reloading) {
-            let (summary, exit) = meaning(*kind).summary.unwrap();
-            let published: crate::report::published::Published =
-                serde_json::from_value(serde_json::json!({ "state": summary, "later": 1 })).unwrap();
-            assert_eq!(published.exit(), exit, "{kind:?}");
-        }
+    fn no_two_conditions_share_a_rank() {
+        assert!(has_distinct_ranks(|row| row.exit));
+        assert!(has_distinct_ranks(|row| row.sync));
+        assert!(has_distinct_ranks(|row| row.health));
     }
 }

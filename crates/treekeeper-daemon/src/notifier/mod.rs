@@ -26,7 +26,7 @@ use treekeeper_core::notification::{
 };
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::status::Summary;
+use treekeeper_core::status::Kind;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::supervisor::{Handle, Note, Snapshot};
@@ -231,7 +231,7 @@ impl Notifier {
             }
             outbox.keep_only(&names);
             // An unknown state would be mistaken for a change: a stop that cannot be read has not ended.
-            if snapshot.outage.is_some() && snapshot.report.summary() == Summary::Unknown {
+            if snapshot.report.has(Kind::Unreachable) {
                 return;
             }
             lost = match outbox.observe(&snapshot.report, now, &nonce, &sinks) {

@@ -37,7 +37,7 @@ const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -> Response {
     answer::json(
         StatusCode::OK,
-        &context.handle.snapshot().report.published(&Invocation::default()),
+        &context.handle.snapshot().report.reply(&Invocation::default()),
     )
 }
 

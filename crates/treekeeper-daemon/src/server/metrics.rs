@@ -1,62 +1,25 @@
 //! Metrics in the OpenMetrics text format. Labels are bounded: never a path, a commit or a message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::atomic::AtomicU64;
 
 use axum::http::StatusCode;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
-use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
-use treekeeper_core::promotion::{Backlog, Facts, Verdict, VerdictState};
+use treekeeper_core::promotion::{Backlog, Facts, VerdictState};
 use treekeeper_core::status::drift::Drift;
 use treekeeper_core::status::hosts::HostState;
-use treekeeper_core::status::{ClusterStatus, Kind, Summary};
+use treekeeper_core::status::{ClusterStatus, Kind, State};
 
 use super::{Hooks, stage_metrics};
+use crate::supervisor::samples::{Sampler, Samples, gauge};
 use crate::supervisor::{DaemonMetrics, GitMetrics, Snapshot};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct StateLabel {
-    treekeeper_state: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct StatusLabels {
-    status: &'static str,
-    reason: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OutcomeLabel {
-    outcome: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct HostLabel {
-    state: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ReasonLabel {
-    reason: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct VersionLabel {
-    version: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ClusterLabel {
-    cluster: String,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct RequestLabels {
@@ -96,7 +59,6 @@ impl MetricSources<'_> {
     /// Never fails in practice, because it writes to a string.
     pub(super) fn text(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("treekeeper");
-        self.identity(&mut registry);
         self.git.register(&mut registry);
         let webhooks = self.hooks.counted.clone();
         registry.register("webhook", "Webhooks, by outcome", webhooks);
@@ -105,226 +67,118 @@ impl MetricSources<'_> {
             "Requests, by route and status",
             self.requests.0.clone(),
         );
-        let mut texts = vec![encoded(&registry)?];
 
-        // Each cluster and stage has a registry of its own, which adds its label to every metric.
+        let mut samples = Samples::default();
+        self.identity(&mut samples.of(None));
         for (name, snapshot, measures) in &self.clusters {
-            let label = self
-                .is_fleet
-                .then(|| ("cluster".into(), (*name).to_owned().into()));
-            let mut registry = Registry::with_prefix_and_labels("treekeeper", label.into_iter());
-            condition(&mut registry, snapshot);
-            parts(&mut registry, &snapshot.report);
-            hosts(&mut registry, &snapshot.report);
-            reconciliations(&mut registry, snapshot);
-            measures.register(&mut registry);
-            texts.push(encoded(&registry)?);
+            let mut sampler = samples.of(self.is_fleet.then_some(("cluster", name)));
+            status(&mut sampler, &snapshot.report);
+            obstacles(&mut sampler, &snapshot.report);
+            tree(&mut sampler, &snapshot.report);
+            hosts(&mut sampler, &snapshot.report);
+            activity(&mut sampler, snapshot);
+            measures.sample(&mut sampler);
         }
+        let (facts, backlogs) = self.stages;
+        for (name, backlog) in backlogs {
+            stage_metrics::sample(&mut samples, facts, name, backlog);
+        }
+        registry.register_collector(Box::new(samples));
 
-        // `stages` pairs the state of the fleet with each stage's backlog of waiting commits.
-        for (name, backlog) in self.stages.1 {
-            texts.push(encoded(&stage_metrics::of(self.stages.0, name, backlog))?);
-        }
-        // OpenMetrics allows each metric family only once, so the texts cannot simply be concatenated.
-        Ok(merged(&texts))
+        let mut text = String::new();
+        encode(&mut text, &registry)?;
+        Ok(text)
     }
 
-    fn identity(&self, registry: &mut Registry) {
-        let build = Family::<VersionLabel, Gauge>::default();
-        let version = env!("CARGO_PKG_VERSION");
-        build.get_or_create(&VersionLabel { version }).set(1);
-        registry.register("build_info", "The version of treekeeper", build);
-        let info = Family::<ClusterLabel, Gauge>::default();
+    fn identity(&self, sampler: &mut Sampler) {
+        let version = [("version", env!("CARGO_PKG_VERSION"))];
+        sampler.add("build_info", "The version of treekeeper", &version, gauge(1));
         for (name, ..) in &self.clusters {
-            info.get_or_create(&ClusterLabel {
-                cluster: (*name).to_owned(),
-            })
-            .set(1);
+            sampler.add(
+                "cluster_info",
+                "The cluster's name",
+                &[("cluster", name)],
+                gauge(1),
+            );
         }
-        registry.register("cluster_info", "The cluster's name", info);
     }
 }
 
-fn encoded(registry: &Registry) -> Result<String, fmt::Error> {
-    let mut text = String::new();
-    encode(&mut text, registry)?;
-    Ok(text)
-}
-
-/// Joins the texts of several registries: OpenMetrics allows each family only once.
-fn merged(texts: &[String]) -> String {
-    let mut families: BTreeMap<&str, String> = BTreeMap::new();
-    for family in texts
-        .iter()
-        .flat_map(|text| text.trim_end_matches("# EOF\n").split("# HELP ").skip(1))
-    {
-        let head = family.split_inclusive('\n').take(2).map(str::len).sum();
-        let (head, samples) = family.split_at(head);
-        families.entry(head).or_default().push_str(samples);
+/// Adds the state, the sync status and the health.
+fn status(sampler: &mut Sampler, status: &ClusterStatus) {
+    let current = status.state();
+    for &state in State::VARIANTS {
+        let labels = [("treekeeper_state", state.into_str())];
+        let help = "1 for the current state of the cluster";
+        sampler.add("state", help, &labels, gauge(state == current));
     }
-    let families = families
-        .iter()
-        .map(|(head, samples)| format!("# HELP {head}{samples}"));
-    families.collect::<String>() + "# EOF\n"
+
+    let sync = status.sync();
+    let reason = sync.reason.map_or("", |reason| reason.into_str());
+    let labels = [("status", sync.status.into_str()), ("reason", reason)];
+    let help = "1 for the current sync status of the cluster, with its reason";
+    sampler.add("sync_status", help, &labels, gauge(1));
+
+    let health = status.health();
+    let reason = health.reason.map_or("", |reason| reason.into_str());
+    let labels = [("status", health.status.into_str()), ("reason", reason)];
+    let help = "1 for the current health of the cluster, with its reason";
+    sampler.add("health_status", help, &labels, gauge(1));
 }
 
-fn gauge(registry: &mut Registry, name: &str, help: &str, value: impl TryInto<i64>) {
-    let gauge: Gauge = Gauge::default();
-    gauge.set(value.try_into().unwrap_or(i64::MAX));
-    registry.register(name, help, gauge);
-}
+/// Adds the holds, the blockers, and the verdict if the cluster is watched.
+fn obstacles(sampler: &mut Sampler, status: &ClusterStatus) {
+    sampler.gauge("stopped", "Whether ALL STOP is set", status.has(Kind::Stopped));
 
-/// Adds the metrics of the cluster's state.
-fn condition(registry: &mut Registry, snapshot: &Snapshot) {
-    let report = &snapshot.report;
-    let states = Family::<StateLabel, Gauge>::default();
-    for &state in Summary::VARIANTS {
-        let label = StateLabel {
-            treekeeper_state: state.into_str(),
-        };
-        states
-            .get_or_create(&label)
-            .set(i64::from(report.summary() == state));
-    }
-    registry.register("state", "1 for the current state of the cluster", states);
-
-    gauge(
-        registry,
-        "leader",
-        "Whether this replica is the leader",
-        i64::from(report.is_leader()),
-    );
-    gauge(
-        registry,
-        "stopped",
-        "Whether ALL STOP is set",
-        i64::from(report.has(Kind::Stopped)),
-    );
-    gauge(
-        registry,
-        "idle_seconds",
-        "Time until the next scheduled task; 0 while a task runs",
-        snapshot.idle_time().as_secs(),
-    );
-    let is_paused = report.summary() == Summary::Paused || !report.known.pauses().is_empty();
-    gauge(
-        registry,
+    let are_hosts_paused = status.has(Kind::HostsPaused) || status.has(Kind::BetweenBatches);
+    let is_paused = are_hosts_paused || !status.known.pauses().is_empty();
+    sampler.gauge(
         "paused",
         "Whether hosts, syncs or self-healing are paused",
-        i64::from(is_paused),
+        is_paused,
     );
 
-    let blocked = Family::<ReasonLabel, Gauge>::default();
-    if report.summary() == Summary::Blocked {
-        for code in report.codes() {
-            let reason = code.as_str();
-            blocked.get_or_create(&ReasonLabel { reason }).set(1);
+    if status.is_blocked() {
+        let help = "Reasons why the newest commit is blocked, by `treekeeper explain` code";
+        for code in BTreeSet::from_iter(status.codes()) {
+            sampler.add("blocked", help, &[("reason", code.as_str())], gauge(1));
         }
     }
-    registry.register(
-        "blocked",
-        "Reasons why the newest commit is blocked, by `treekeeper explain` code",
-        blocked,
-    );
-
-    drift(registry, report.drift());
-    verdict(registry, report.verdict());
-    if let Some(behind) = report.known.behind {
-        gauge(
-            registry,
-            "git_commits_behind",
-            "Commits between the deployed commit and the newest commit",
-            behind,
-        );
-    }
-    gauge(
-        registry,
-        "contested_paths",
-        "Znodes that drift again after every heal",
-        report.known.contested.len(),
-    );
-
-    let connected = snapshot.outage.is_none() && report.observed_at().is_some();
-    gauge(
-        registry,
-        "zookeeper_connected",
-        "Whether the last read of the cluster succeeded",
-        i64::from(connected),
-    );
-}
-
-/// Adds the sync status and the health.
-fn parts(registry: &mut Registry, status: &ClusterStatus) {
-    let sync = status.sync();
-    let health = status.health();
-    let sync = (
-        "sync_status",
-        "sync status",
-        sync.status.into_str(),
-        sync.reason.map(|it| it.into_str()),
-    );
-    let health = (
-        "health_status",
-        "health",
-        health.status.into_str(),
-        health.reason.map(|it| it.into_str()),
-    );
-
-    for (name, what, status, reason) in [sync, health] {
-        let current = Family::<StatusLabels, Gauge>::default();
-        current
-            .get_or_create(&StatusLabels {
-                status,
-                reason: reason.unwrap_or_default(),
-            })
-            .set(1);
-        registry.register(
-            name,
-            format!("1 for the current {what} of the cluster, with its reason"),
-            current,
-        );
-    }
-}
-
-/// Adds whether the newest deployment has failed, if the cluster is watched.
-fn verdict(registry: &mut Registry, verdict: Option<&Verdict>) {
-    if let Some(verdict) = verdict {
-        let help = "Whether the newest deployment failed";
+    if let Some(verdict) = status.verdict() {
         let has_failed = verdict.state == VerdictState::Failed;
-        gauge(registry, "deployment_failed", help, i64::from(has_failed));
+        sampler.gauge(
+            "deployment_failed",
+            "Whether the newest deployment failed",
+            has_failed,
+        );
     }
 }
 
-/// Adds the drift metrics, if the drift is known.
-fn drift(registry: &mut Registry, drift: &Drift) {
-    if let Drift::Known(counts) = drift {
-        gauge(
-            registry,
-            "drift_znodes",
-            "Znodes that differ from the deployed commit",
-            counts.create + counts.set + counts.delete,
-        );
-        gauge(
-            registry,
-            "drift_acls",
-            "ACLs that differ from the rules of the deployed commit",
-            counts.acl,
-        );
+/// Adds the differences between the tree and git, as far as they are known.
+fn tree(sampler: &mut Sampler, status: &ClusterStatus) {
+    if let Drift::Known(counts) = status.drift() {
+        let help = "Znodes that differ from the deployed commit";
+        sampler.gauge("drift_znodes", help, counts.create + counts.set + counts.delete);
+        let help = "ACLs that differ from the rules of the deployed commit";
+        sampler.gauge("drift_acls", help, counts.acl);
     }
+    if let Some(behind) = status.known.behind {
+        let help = "Commits between the deployed commit and the newest commit";
+        sampler.gauge("git_commits_behind", help, behind);
+    }
+    let help = "Znodes that drift again after every heal";
+    sampler.gauge("contested_paths", help, status.known.contested.len());
 }
 
 /// Adds the number of hosts in each state.
-fn hosts(registry: &mut Registry, report: &ClusterStatus) {
-    let hosts = Family::<HostLabel, Gauge>::default();
+fn hosts(sampler: &mut Sampler, status: &ClusterStatus) {
+    let help = "Hosts, by state";
     for state in ["failed", "unknown", "behind", "held", "converged"] {
-        let is_so = |host: &&_| state == host_state(host);
-        let count = report.hosts().iter().filter(is_so).count();
-        let gauge = hosts.get_or_create(&HostLabel { state });
-        gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
+        let hosts = status.hosts().iter().filter(|host| host_state(host) == state);
+        sampler.add("hosts", help, &[("state", state)], gauge(hosts.count()));
     }
-    let missing = i64::try_from(report.missing().len()).unwrap_or(i64::MAX);
-    hosts.get_or_create(&HostLabel { state: "missing" }).set(missing);
-    registry.register("hosts", "Hosts, by state", hosts);
+    let missing = status.missing().len();
+    sampler.add("hosts", help, &[("state", "missing")], gauge(missing));
 }
 
 fn host_state(host: &treekeeper_core::status::reading::HostReport) -> &'static str {
@@ -334,22 +188,31 @@ fn host_state(host: &treekeeper_core::status::reading::HostReport) -> &'static s
     }
 }
 
-/// Adds the outcomes of reconciliations.
-fn reconciliations(registry: &mut Registry, snapshot: &Snapshot) {
+/// Adds this replica's role, its connection and the outcomes of its reconciliations.
+fn activity(sampler: &mut Sampler, snapshot: &Snapshot) {
+    let help = "Whether this replica is the leader";
+    sampler.gauge("leader", help, snapshot.report.is_leader());
+    let help = "Time until the next scheduled task; 0 while a task runs";
+    sampler.gauge("idle_seconds", help, snapshot.idle_time().as_secs());
+    let is_connected = snapshot.outage.is_none() && snapshot.report.observed_at().is_some();
+    let help = "Whether the last read of the cluster succeeded";
+    sampler.gauge("zookeeper_connected", help, is_connected);
+
     let counters = snapshot.counters;
-    let reconciliations = Family::<OutcomeLabel, Counter<u64, AtomicU64>>::default();
     for (outcome, count) in [
         ("succeeded", counters.succeeded),
         ("blocked", counters.blocked),
         ("failed", counters.failed),
     ] {
-        reconciliations
-            .get_or_create(&OutcomeLabel { outcome })
-            .inc_by(count);
+        let help = "Reconciliations, by outcome";
+        sampler.add(
+            "reconcile",
+            help,
+            &[("outcome", outcome)],
+            ConstCounter::new(count),
+        );
     }
-    registry.register("reconcile", "Reconciliations, by outcome", reconciliations);
-    gauge(
-        registry,
+    sampler.gauge(
         "reconcile_last_completed_timestamp_seconds",
         "Time of the last reconciliation that did not fail",
         counters.succeeded_at.unwrap_or(0),
@@ -358,8 +221,6 @@ fn reconciliations(registry: &mut Registry, snapshot: &Snapshot) {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use axum::http::HeaderMap;
 
     use super::*;
@@ -451,19 +312,21 @@ mod tests {
         treekeeper_stage_verdicts{stage="prod",verdict="rolled-back"} 0
         treekeeper_stage_verdicts{stage="prod",verdict="unknown"} 0
         treekeeper_stage_verdicts{stage="prod",verdict="watching"} 0
-        treekeeper_state{treekeeper_state="applying"} 0
         treekeeper_state{treekeeper_state="blocked"} 0
         treekeeper_state{treekeeper_state="converging"} 0
         treekeeper_state{treekeeper_state="drifted"} 0
-        treekeeper_state{treekeeper_state="in-sync"} 0
-        treekeeper_state{treekeeper_state="observing"} 1
+        treekeeper_state{treekeeper_state="failed"} 0
+        treekeeper_state{treekeeper_state="ok"} 0
         treekeeper_state{treekeeper_state="paused"} 0
         treekeeper_state{treekeeper_state="pending"} 0
-        treekeeper_state{treekeeper_state="stalled"} 0
-        treekeeper_state{treekeeper_state="standby"} 0
+        treekeeper_state{treekeeper_state="pinned"} 0
         treekeeper_state{treekeeper_state="stopped"} 0
-        treekeeper_state{treekeeper_state="unhealthy"} 0
-        treekeeper_state{treekeeper_state="unknown"} 0
+        treekeeper_state{treekeeper_state="suspect"} 0
+        treekeeper_state{treekeeper_state="ungated"} 0
+        treekeeper_state{treekeeper_state="unknown"} 1
+        treekeeper_state{treekeeper_state="unreachable"} 0
+        treekeeper_state{treekeeper_state="waiting"} 0
+        treekeeper_state{treekeeper_state="watching"} 0
         treekeeper_stopped 0
         treekeeper_sync_duration_seconds_count 2
         treekeeper_sync_status{status="unknown",reason="observing"} 1
@@ -482,6 +345,24 @@ mod tests {
         treekeeper_zookeeper_connected 0
         treekeeper_zookeeper_reconnects_total 0
         "#);
+    }
+
+    /// No test waits ten minutes for a daemon to stall, so this one ties the alert's own test to the real sample.
+    #[test]
+    fn stalled_daemon_has_the_sample_that_its_alert_is_tested_with() {
+        let mut snapshot = Snapshot::blocked(vec![String::new()], |_| {});
+        snapshot.report = snapshot.report.amended(|known| {
+            known.poll = None;
+            known.is_stalled = true;
+        });
+
+        let labels = r#"status="out-of-sync",reason="stalled"}"#;
+        let text = text(&snapshot);
+        assert!(
+            text.contains(&format!("treekeeper_sync_status{{{labels} 1")),
+            "{text}"
+        );
+        assert!(CONTRIB[1].contains(labels));
     }
 
     /// Returns every word of a text that could be a metric of ours.

@@ -101,7 +101,7 @@ fn readings() -> Vec<Entry> {
     // An event stream has no JSON schema.
     events.0.answer = None;
     vec![
-        reading::<Nothing, StatusReport, _>("/api/v1/status", "serve-status", api::status,
+        reading::<Nothing, Reply<StatusReport>, _>("/api/v1/status", "status", api::status,
             "The state of the cluster"),
         reading::<api::PlanParams, Plan, _>("/api/v1/plan", "plan", api::plan,
             "The plan for the newest commit"),

@@ -1,12 +1,13 @@
 //! The daemon's metrics: counts and durations of its work.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use treekeeper_app::service::ClusterService;
@@ -14,6 +15,8 @@ use treekeeper_core::controller::Service;
 use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::Revision;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
+
+use super::samples::{Sampler, gauge};
 
 /// Histogram buckets, from a check of an unchanged commit to a tree of a million znodes.
 const WORK_SECONDS: [f64; 12] = [
@@ -25,46 +28,33 @@ const PROPAGATION_SECONDS: [f64; 14] = [
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct SyncLabels {
-    kind: &'static str,
-    outcome: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OutcomeLabel {
     outcome: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct SinkLabels {
-    sink: String,
-    outcome: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct SinkLabel {
-    sink: String,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct StageLabel {
-    stage: &'static str,
 }
 
 /// The metrics since the daemon started. Clones share them.
 #[derive(Clone)]
 pub struct DaemonMetrics {
     poll_seconds: Histogram,
-    syncs: Family<SyncLabels, Counter>,
     sync_seconds: Histogram,
-    heals: Family<OutcomeLabel, Counter>,
     /// The fetches of the daemon's own syncs.
     pub git: GitMetrics,
     reconnects: Counter,
-    propagation: Family<StageLabel, Histogram, fn() -> Histogram>,
-    notifications: Family<SinkLabels, Counter>,
-    disabled_sinks: Family<SinkLabel, Gauge>,
+    series: Arc<Mutex<Series>>,
     times: Arc<Mutex<Times>>,
+}
+
+/// The metrics that have labels, by the values of those labels.
+#[derive(Default)]
+struct Series {
+    /// By kind and outcome.
+    syncs: BTreeMap<(&'static str, &'static str), Counter>,
+    /// By milestone.
+    propagation: BTreeMap<&'static str, Histogram>,
+    /// By recipient and outcome.
+    notifications: BTreeMap<(String, &'static str), Counter>,
+    /// Whether each recipient is disabled.
+    disabled_sinks: BTreeMap<String, bool>,
 }
 
 /// The start times from which propagation delays are measured.
@@ -85,28 +75,24 @@ struct Times {
 impl DaemonMetrics {
     /// Returns metrics whose counters exist at 0, since `increase()` misses the first event of a new series.
     pub(super) fn new() -> DaemonMetrics {
-        let metrics = DaemonMetrics {
-            poll_seconds: Histogram::new(WORK_SECONDS),
-            syncs: Family::default(),
-            sync_seconds: Histogram::new(WORK_SECONDS),
-            heals: Family::default(),
-            git: GitMetrics::default(),
-            reconnects: Counter::default(),
-            propagation: Family::new_with_constructor(|| Histogram::new(PROPAGATION_SECONDS)),
-            notifications: Family::default(),
-            disabled_sinks: Family::default(),
-            times: Arc::default(),
-        };
-        for outcome in ["applied", "refused", "failed"] {
-            metrics.heals.get_or_create(&OutcomeLabel { outcome }).inc_by(0);
-            for kind in ["deploy", "heal"] {
-                metrics
-                    .syncs
-                    .get_or_create(&SyncLabels { kind, outcome })
-                    .inc_by(0);
+        let mut series = Series::default();
+        for kind in ["deploy", "heal"] {
+            for outcome in ["applied", "refused", "failed"] {
+                series.syncs.insert((kind, outcome), Counter::default());
             }
         }
-        metrics
+        DaemonMetrics {
+            poll_seconds: Histogram::new(WORK_SECONDS),
+            sync_seconds: Histogram::new(WORK_SECONDS),
+            git: GitMetrics::default(),
+            reconnects: Counter::default(),
+            series: Arc::new(Mutex::new(series)),
+            times: Arc::default(),
+        }
+    }
+
+    fn series(&self) -> MutexGuard<'_, Series> {
+        self.series.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn times(&self) -> MutexGuard<'_, Times> {
@@ -135,8 +121,7 @@ impl DaemonMetrics {
     pub(super) fn polled(&self, receipt: &Receipt, began: Instant) {
         self.poll_seconds.observe(began.elapsed().as_secs_f64());
         if let Some(outcome) = outcome(receipt) {
-            let kind = "deploy";
-            self.syncs.get_or_create(&SyncLabels { kind, outcome }).inc();
+            self.series().syncs.entry(("deploy", outcome)).or_default().inc();
         }
         self.asked_git(receipt);
 
@@ -174,9 +159,7 @@ impl DaemonMetrics {
     /// Records a self-healing attempt that started at `began`.
     pub(super) fn healed(&self, receipt: &Receipt, began: Instant) {
         if let Some(outcome) = outcome(receipt) {
-            let kind = "heal";
-            self.syncs.get_or_create(&SyncLabels { kind, outcome }).inc();
-            self.heals.get_or_create(&OutcomeLabel { outcome }).inc();
+            self.series().syncs.entry(("heal", outcome)).or_default().inc();
         }
         if matches!(receipt.outcome, Outcome::Applied) {
             self.sync_seconds.observe(began.elapsed().as_secs_f64());
@@ -203,84 +186,79 @@ impl DaemonMetrics {
 
     /// Records the configured recipients, none of which is disabled yet.
     pub fn configured<'a>(&self, sinks: impl Iterator<Item = &'a str>) {
-        self.disabled_sinks.clear();
-        for sink in sinks.map(str::to_owned) {
+        let mut series = self.series();
+        series.disabled_sinks.clear();
+        for sink in sinks {
             for outcome in ["delivered", "refused", "retried", "disabled"] {
-                let sink = sink.clone();
-                self.notifications
-                    .get_or_create(&SinkLabels { sink, outcome })
-                    .inc_by(0);
+                series
+                    .notifications
+                    .entry((sink.to_owned(), outcome))
+                    .or_default();
             }
-            self.disabled_sinks.get_or_create(&SinkLabel { sink }).set(0);
+            series.disabled_sinks.insert(sink.to_owned(), false);
         }
     }
 
     /// Records that a recipient gets no more notifications until a reload.
     pub fn disabled(&self, sink: &str) {
-        let sink = sink.to_owned();
-        self.disabled_sinks.get_or_create(&SinkLabel { sink }).set(1);
+        self.series().disabled_sinks.insert(sink.to_owned(), true);
     }
 
     /// Records the outcome of a notification to the recipient with this configured name.
     pub fn notified(&self, sink: &str, outcome: &'static str) {
-        let sink = sink.to_owned();
-        self.notifications
-            .get_or_create(&SinkLabels { sink, outcome })
-            .inc();
+        let key = (sink.to_owned(), outcome);
+        self.series().notifications.entry(key).or_default().inc();
     }
 
     fn propagated(&self, stage: &'static str, after: Duration) {
-        self.propagation
-            .get_or_create(&StageLabel { stage })
+        self.series()
+            .propagation
+            .entry(stage)
+            .or_insert_with(|| Histogram::new(PROPAGATION_SECONDS))
             .observe(after.as_secs_f64());
     }
 
-    /// Adds all metrics to a registry.
-    pub fn register(&self, registry: &mut Registry) {
-        registry.register(
-            "reconcile_duration_seconds",
-            "Duration of reconciliations",
-            self.poll_seconds.clone(),
-        );
-        registry.register("sync", "Syncs, by kind and outcome", self.syncs.clone());
-        registry.register(
-            "sync_duration_seconds",
-            "Duration of syncs that write",
-            self.sync_seconds.clone(),
-        );
-        registry.register("heals", "Self-healing attempts, by outcome", self.heals.clone());
-        registry.register(
-            "notifications",
-            "Notifications and commit statuses, by outcome",
-            self.notifications.clone(),
-        );
-        registry.register(
-            "notifications_disabled",
-            "Whether a recipient is disabled until the next reload",
-            self.disabled_sinks.clone(),
-        );
-        registry.register(
-            "zookeeper_reconnects",
-            "New ZooKeeper sessions that replaced a lost session",
-            self.reconnects.clone(),
-        );
-        registry.register(
-            "propagation_seconds",
-            "Time from a webhook or poll until the commit is detected, applied and converged",
-            self.propagation.clone(),
-        );
+    /// Adds all metrics, except those of git, to a scrape.
+    pub(crate) fn sample(&self, sampler: &mut Sampler) {
+        let help = "Duration of reconciliations";
+        sampler.add("reconcile_duration_seconds", help, &[], self.poll_seconds.clone());
+        let help = "Duration of syncs that write";
+        sampler.add("sync_duration_seconds", help, &[], self.sync_seconds.clone());
+        let help = "New ZooKeeper sessions that replaced a lost session";
+        sampler.add("zookeeper_reconnects", help, &[], self.reconnects.clone());
 
-        let times = self.times();
-        let age = times
-            .behind_since
-            .map_or(0.0, |since| since.elapsed().as_secs_f64());
-        let behind: Gauge<f64, std::sync::atomic::AtomicU64> = Gauge::default();
-        behind.set(age);
-        registry.register(
-            "convergence_age_seconds",
-            "How long hosts have been converging; 0 if all have converged",
-            behind,
-        );
+        let behind_since = self.times().behind_since;
+        let age = behind_since.map_or(0.0, |since| since.elapsed().as_secs_f64());
+        let help = "How long hosts have been converging; 0 if all have converged";
+        sampler.add("convergence_age_seconds", help, &[], ConstGauge::new(age));
+
+        let series = self.series();
+        for (&(kind, outcome), count) in &series.syncs {
+            let labels = [("kind", kind), ("outcome", outcome)];
+            sampler.add("sync", "Syncs, by kind and outcome", &labels, count.clone());
+            if kind == "heal" {
+                let help = "Self-healing attempts, by outcome";
+                sampler.add("heals", help, &[("outcome", outcome)], count.clone());
+            }
+        }
+        for (stage, times) in &series.propagation {
+            let help = "Time from a webhook or poll until the commit is detected, applied and converged";
+            sampler.add("propagation_seconds", help, &[("stage", stage)], times.clone());
+        }
+        for ((sink, outcome), count) in &series.notifications {
+            let help = "Notifications and commit statuses, by outcome";
+            let labels = [("sink", sink.as_str()), ("outcome", outcome)];
+            sampler.add("notifications", help, &labels, count.clone());
+        }
+        for (sink, &is_disabled) in &series.disabled_sinks {
+            let help = "Whether a recipient is disabled until the next reload";
+            sampler.add(
+                "notifications_disabled",
+                help,
+                &[("sink", sink)],
+                gauge(is_disabled),
+            );
+        }
     }
 }
 
@@ -397,7 +375,9 @@ mod tests {
     /// Returns the samples that count something, in order.
     fn counts(measures: &DaemonMetrics) -> String {
         let mut registry = Registry::default();
-        measures.register(&mut registry);
+        let mut samples = crate::supervisor::samples::Samples::default();
+        measures.sample(&mut samples.of(None));
+        registry.register_collector(Box::new(samples));
         measures.git.register(&mut registry);
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();

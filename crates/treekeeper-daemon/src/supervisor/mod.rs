@@ -13,6 +13,7 @@ mod notice;
 mod planner;
 mod process;
 mod reader;
+pub(crate) mod samples;
 mod settings;
 
 use std::sync::Arc;

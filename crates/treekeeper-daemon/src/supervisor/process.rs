@@ -53,7 +53,7 @@ impl Process for ThisProcess {
         let report = ClusterStatus::of(known);
         let changed = Topic::differing(&self.published.borrow().report, &report);
         let summary =
-            |status: &ClusterStatus| (status.sync(), status.health(), status.word(), status.steps());
+            |status: &ClusterStatus| (status.sync(), status.health(), status.state(), status.steps());
         let has_changed = summary(&self.published.borrow().report) != summary(&report);
 
         let news = new_activities(&self.published.borrow().report, &report);

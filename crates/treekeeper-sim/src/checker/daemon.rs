@@ -58,11 +58,22 @@ pub enum Standing {
     Leader,
 }
 
+/// The gist of a daemon's status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Claim {
+    InSync,
+    /// The newest commit is deployed, but the hosts or the tree differ from it.
+    Deployed,
+    /// The newest commit is not deployed.
+    Behind,
+    /// A stop, a failure, a stall or an unknown state.
+    Trouble,
+}
+
 /// What a daemon publishes, as far as it is checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Published {
-    /// One word.
-    pub state: &'static str,
+    pub claim: Claim,
     /// The deployed commit.
     pub commit: Option<String>,
     /// The newest commit, as the daemon knows it.
@@ -245,8 +256,8 @@ impl Checker {
             );
             self.blame("S8", what);
         }
-        if let ("in-sync" | "standby", Some(commit), Some(at)) =
-            (published.state, &published.commit, published.drift_at)
+        if let (Claim::InSync, Some(commit), Some(at)) =
+            (published.claim, &published.commit, published.drift_at)
         {
             let at = self.times.partition_point(|time| *time < at);
             self.judge_in_sync(daemon, commit, at as Moment);
@@ -254,7 +265,7 @@ impl Checker {
         self.daemons[daemon.0].published = Some(published);
     }
 
-    /// S10: at the moment that a published "in-sync" names, the tree was that of the commit.
+    /// S10: at the moment that a published status in sync names, the tree was that of the commit.
     ///
     /// The mirror has only the present tree, so znodes that were written since that moment are left out, and nothing is
     /// judged once a sync or a restore has changed the tree.
@@ -298,11 +309,11 @@ impl Checker {
                 return self.blame("S1", format!("daemon {number} has published nothing"));
             };
             let is_held = is_alone && published.is_locked_out;
-            let is_right = match published.state {
-                "in-sync" | "converging" | "drifted" | "standby" => is_deployed,
+            let is_right = match published.claim {
+                Claim::InSync | Claim::Deployed => is_deployed,
                 // Nobody else is there to hold the lock.
-                "pending" | "blocked" | "paused" | "applying" => !is_at_tip && !is_held,
-                _ => false,
+                Claim::Behind => !is_at_tip && !is_held,
+                Claim::Trouble => false,
             };
             let is_right = is_right && published.target.as_deref() == Some(tip);
             if !is_right {

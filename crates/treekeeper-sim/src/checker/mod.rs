@@ -33,7 +33,7 @@ use crate::repository::Repository;
 use crate::time::Micros;
 use mirror::{Content, Mirror, Moment};
 
-pub use daemon::{DaemonId, Published, Standing};
+pub use daemon::{Claim, DaemonId, Published, Standing};
 pub use data::{DataRules, OWNED};
 pub use mirror::path_of;
 pub use past::Past;

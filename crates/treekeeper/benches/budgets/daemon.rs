@@ -38,7 +38,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         daemon.session.set(path, br#"{"by":"hand"}"#);
         let seconds = daemon.wait_until(|| daemon.status().contains("\"drifted\""));
         daemon.session.set(path, &own);
-        daemon.wait_until(|| daemon.status().contains("\"in-sync\""));
+        daemon.wait_until(|| daemon.status().contains(r#""state": "ok""#));
         seconds
     };
     let edits = Samples::new(
@@ -74,7 +74,7 @@ impl Daemon {
         let program = Program::new(znodes, &connect);
         process::run(&mut program.command(&["sync"]));
         let daemon = Daemon::on(program, &connect, arguments);
-        daemon.wait_until(|| daemon.status().contains("\"in-sync\""));
+        daemon.wait_until(|| daemon.status().contains(r#""state": "ok""#));
         daemon
     }
 

@@ -112,7 +112,7 @@ fn start(shape: Shape, znodes: usize, zookeeper: &ZooKeeper) -> Served {
     let (connect, repository, groups) = (zookeeper.chroot(), Repository::new(), shape.groups(znodes));
     shape::commit(&repository, &shape.files(groups));
     let daemon = Daemon::on(Program::of(repository, &connect), &connect, &[]);
-    daemon.wait_until(|| daemon.status().contains("\"in-sync\""));
+    daemon.wait_until(|| daemon.status().contains(r#""state": "ok""#));
     daemon.settle();
     Served {
         daemon,

@@ -62,13 +62,6 @@ struct Parsed {
     children: Vec<Node>,
 }
 
-/// The steps that resolve an incident, as a status lists them.
-#[derive(JsonSchema)]
-struct Recovery {
-    holds: Vec<status::HoldReport>,
-    failed_deploy: Option<status::FailedDeployReport>,
-}
-
 /// Returns the types that are printed or sent, other than the API's responses.
 #[rustfmt::skip]
 fn shapes() -> Vec<(&'static str, Shape)> {
@@ -97,10 +90,8 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("monitor", Reply::<status::MonitorReport>::json_schema),
         ("notification", Notification::json_schema),
         ("ready", Reply::<Maybe<Maybe<Nothing, serve::Ready>, dev_server::Ready>>::json_schema),
-        ("recovery", Recovery::json_schema),
         ("reply", Reply::<Nothing>::json_schema),
         ("resolve", Reply::<resolve::RealPath>::json_schema),
-        ("status", Reply::<status::LocalStatus>::json_schema),
         ("text", Reply::<Either<reply::Script, man::Pages>>::json_schema),
         ("token", Reply::<NewToken>::json_schema),
         ("tree", Reply::<Maybe<Tree, tree::TreeReply>>::json_schema),
@@ -112,8 +103,8 @@ fn shapes() -> Vec<(&'static str, Shape)> {
 fn file(name: &str, shape: Shape) -> Value {
     let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
     let (mut root, mut definitions) = (shape(&mut generator).to_value(), generator.take_definitions(true));
-    // These two are parts of other objects.
-    let own = (!matches!(name, "reply" | "recovery")).then_some(&mut root);
+    // The common fields are part of other objects.
+    let own = (name != "reply").then_some(&mut root);
     for schema in definitions.values_mut().chain(own) {
         if schema["properties"].is_object() {
             schema["unevaluatedProperties"] = false.into();

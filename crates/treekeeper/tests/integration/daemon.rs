@@ -99,7 +99,22 @@ impl Replica {
     }
 
     fn wait_for(&self, state: &str) {
-        waiting::wait(state, || self.report().summary().into_str() == state);
+        waiting::wait(state, || self.report().state().into_str() == state);
+    }
+
+    fn wait_for_lead(&self) {
+        waiting::wait("a leader in sync", || self.is_ok_as(|status| status.is_leader()));
+    }
+
+    fn wait_for_standby(&self) {
+        waiting::wait("a standby in sync", || {
+            self.is_ok_as(|status| status.known.is_standby)
+        });
+    }
+
+    fn is_ok_as(&self, has_role: fn(&ClusterStatus) -> bool) -> bool {
+        let status = self.report();
+        status.state().into_str() == "ok" && has_role(&status)
     }
 
     fn wait_until_idle(&self) {
@@ -187,7 +202,7 @@ fn stop_and_abort_take_effect_during_a_running_operation() {
     // An aborted sync is not begun again by itself, and what a person asks for is done.
     replica.order(Action::Sync(SyncBody::default())).unwrap();
     waiting::wait("the sync", || fixture.version() == second);
-    replica.wait_for("in-sync");
+    replica.wait_for_lead();
     // The daemon also reports the stop if it reads the cluster before the resume.
     let said = replica.said(&[&first, &second]);
     let certain: Vec<&str> = said
@@ -213,9 +228,9 @@ fn standby_takes_over_when_the_leader_exits() {
     let fixture = Fixture::for_faults();
     let first = fixture.commit_tree("/a\n  x = 1\n");
     let mut leader = Replica::start(&fixture, "one", RARELY);
-    leader.wait_for("in-sync");
+    leader.wait_for_lead();
     let standby = Replica::start(&fixture, "two", RARELY);
-    standby.wait_for("standby");
+    standby.wait_for_standby();
     assert_eq!(standby.report().known.leader.as_deref(), Some("one"));
     assert!(leader.handle.snapshot().is_leader && !standby.handle.snapshot().is_leader);
     // A hook reaches the leader through whichever replica hears it.
@@ -225,14 +240,14 @@ fn standby_takes_over_when_the_leader_exits() {
     waiting::wait("the news", || {
         standby.report().commit().is_some_and(|it| it.as_str() == second)
     });
-    standby.wait_for("standby");
+    standby.wait_for_standby();
     // Whoever becomes the leader looks at git at once.
     let third = fixture.commit_tree("/a\n  x = 3\n");
     leader.end();
     waiting::wait("the news", || {
         standby.report().commit().is_some_and(|it| it.as_str() == third)
     });
-    standby.wait_for("in-sync");
+    standby.wait_for_lead();
     assert_snapshot!(standby.said(&[&first, &second, &third]), @"
     Another replica is the leader.
     The tree is in sync.
@@ -246,9 +261,9 @@ fn leader_becomes_standby_when_its_candidate_is_deleted() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let one = Replica::start(&fixture, "one", RARELY);
-    one.wait_for("in-sync");
+    one.wait_for_lead();
     let two = Replica::start(&fixture, "two", RARELY);
-    two.wait_for("standby");
+    two.wait_for_standby();
     let candidates = || fixture.session().children("/treekeeper/leader");
     let first = candidates()
         .into_iter()
@@ -256,8 +271,8 @@ fn leader_becomes_standby_when_its_candidate_is_deleted() {
     fixture
         .session()
         .delete(&format!("/treekeeper/leader/{}", first.unwrap()));
-    two.wait_for("in-sync");
-    one.wait_for("standby");
+    two.wait_for_lead();
+    one.wait_for_standby();
     assert_eq!(candidates().len(), 2);
 }
 
@@ -266,9 +281,9 @@ fn standby_forwards_actions_to_the_leader() {
     let fixture = Fixture::for_faults();
     let first = fixture.deploy("/a\n  x = 1\n");
     let leader = Replica::start(&fixture, "one", MANUAL);
-    leader.wait_for("in-sync");
+    leader.wait_for_lead();
     let standby = Replica::start(&fixture, "two", MANUAL);
-    standby.wait_for("standby");
+    standby.wait_for_standby();
     let second = fixture.commit_tree("/a\n  x = 2\n");
     standby.order(Action::Sync(SyncBody::default())).unwrap();
     waiting::wait("the sync", || fixture.version() == second);
@@ -304,7 +319,7 @@ fn pauses_defer_automatic_work_but_not_requested_actions() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n/b\n  x = 1\n");
     let replica = Replica::start(&fixture, "one", HEALING);
-    replica.wait_for("in-sync");
+    replica.wait_for_lead();
     let pause = |hold: Hold| {
         let body = PauseBody(hold.map_end(|until| PauseEnd::At(*until)));
         replica.order(Action::Pause(body)).unwrap()
@@ -349,12 +364,12 @@ fn heal_backoff_survives_a_leader_change() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let mut leader = Replica::start(&fixture, "one", HEALING);
-    leader.wait_for("in-sync");
+    leader.wait_for_lead();
     fixture.write("/a", "{\"x\":9}");
     waiting::wait("the heal", || fixture.tree("/a") == "/a {\"x\":1}\n");
     leader.end();
     let next = Replica::start(&fixture, "two", HEALING);
-    next.wait_for("in-sync");
+    next.wait_for_lead();
     fixture.write("/a", "{\"x\":9}");
     waiting::wait("the drift", || next.report().drift().is_found());
     assert_eq!(fixture.tree("/a"), "/a {\"x\":9}\n", "it is not due yet");
@@ -370,7 +385,7 @@ fn new_ephemeral_znode_is_read_without_a_full_rescan() {
     fixture.deploy("/a\n  x = 1\n");
     let proxy = Proxy::start(fixture.connect());
     let replica = Replica::start_at(&fixture, &proxy.connect(fixture.connect()), "one", RARELY);
-    replica.wait_for("in-sync");
+    replica.wait_for_lead();
     replica.wait_until_idle();
 
     let listings = proxy.frames(GET_CHILDREN);
@@ -384,7 +399,7 @@ fn new_ephemeral_znode_is_read_without_a_full_rescan() {
         replica.wait_until_idle();
     }
     assert_eq!(proxy.frames(GET_CHILDREN), listings);
-    assert_eq!(replica.report().summary().into_str(), "in-sync");
+    assert_eq!(replica.report().state().into_str(), "ok");
 }
 
 /// S2: what comes while the daemon works is not forgotten.
@@ -405,7 +420,7 @@ fn push_during_a_running_sync_is_deployed() {
         replica.handle.hook();
     });
     waiting::wait("the push", || fixture.version() == second);
-    replica.wait_for("in-sync");
+    replica.wait_for_lead();
 }
 
 /// S8: whatever is published names the commit, the version and the transaction of one moment, whoever deploys.
@@ -414,7 +429,7 @@ fn published_status_comes_from_a_single_consistent_read() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 0\n");
     let replica = Replica::start(&fixture, "one", RARELY);
-    replica.wait_for("in-sync");
+    replica.wait_for_lead();
     let named = || (fixture.version(), fixture.stat("/hosts").mzxid);
     let mut deployed = BTreeMap::from([(named().0.to_string(), named().1)]);
     let over = AtomicBool::new(false);
@@ -465,7 +480,7 @@ fn action_runs_only_once_across_a_leader_crash() {
     let second = fixture.deploy("/a\n  x = 2\n");
     fixture.deploy("/a\n  x = 3\n");
     let mut leader = Replica::start(&fixture, "one", MANUAL);
-    leader.wait_for("in-sync");
+    leader.wait_for_lead();
     let back = || {
         Action::Rollback(RollbackBody {
             target: "1".to_owned(),
@@ -482,6 +497,6 @@ fn action_runs_only_once_across_a_leader_crash() {
     fixture.session().create(&path, &order);
     let next = Replica::start(&fixture, "two", MANUAL);
     waiting::wait("the order to be forgotten", is_forgotten);
-    next.wait_for("blocked");
+    waiting::wait("the refusal", || next.report().is_blocked());
     assert_eq!(fixture.version(), second);
 }

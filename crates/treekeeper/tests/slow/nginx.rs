@@ -74,7 +74,7 @@ fn login_works_on_both_replicas_and_events_are_not_buffered() {
             .unwrap()
             .1
     };
-    wait("the first sync", || status().contains("in-sync"));
+    wait("the first sync", || status().contains(r#""state": "ok""#));
     let mut stream = TcpStream::connect(&address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     write!(stream, "{}\r\n\r\n", head("GET /zk/api/v1/events", &cookie)).unwrap();

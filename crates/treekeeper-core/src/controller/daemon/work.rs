@@ -92,7 +92,7 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Adopts the drift that the observer has found, so that the status does not go back to `in-sync`.
+    /// Adopts the drift that the observer has found, so that the status does not go back to `ok`.
     pub(super) async fn adopt_observed(&mut self) {
         let (observed, _) = self.publisher.known();
         let Some((seen, _)) = observed.cluster else {

@@ -77,9 +77,6 @@ pub struct LockReport {
     pub waiters: Vec<QueuedCandidate>,
     /// The candidates of the lock that this configuration does not take.
     pub others: Vec<QueuedCandidate>,
-    /// Deprecated: the candidates of both locks, as 0.1.0 listed them.
-    #[schemars(extend("deprecated" = true))]
-    pub contenders: Vec<QueuedCandidate>,
 }
 
 /// The removal of one candidate.
@@ -90,9 +87,6 @@ pub struct BreakReport {
     pub holder: Option<CandidateReport>,
     /// The candidates that still wait for that lock.
     pub waiters: Vec<CandidateReport>,
-    /// Deprecated: the remaining candidates of both locks, as 0.1.0 listed them.
-    #[schemars(extend("deprecated" = true))]
-    pub contenders: Vec<CandidateReport>,
     /// The candidate's role before the removal.
     #[serde(skip)]
     pub role: Role,
@@ -166,7 +160,6 @@ impl LockReport {
             holder: taken.next(),
             waiters: taken.collect(),
             others: others.into_iter().map(queued).collect(),
-            contenders: contenders.iter().map(queued).collect(),
         }
     }
 
@@ -236,13 +229,11 @@ impl BreakReport {
     /// Returns the report of the removal of `removed`, which had this role; `left` are the remaining
     /// candidates.
     pub fn of(removed: &Contender, role: Role, left: &[Contender]) -> BreakReport {
-        let contenders = left.iter().map(CandidateReport::of).collect();
         let mut left = left.iter().filter(|other| other.queue == removed.queue);
         BreakReport {
             removed: CandidateReport::of(removed),
             holder: left.next().map(CandidateReport::of),
             waiters: left.map(CandidateReport::of).collect(),
-            contenders,
             role,
         }
     }

@@ -10,7 +10,7 @@ use super::line::Line;
 use crate::outcome::OutcomeWord;
 
 /// The version of the interface, raised when a field changes its meaning or is removed.
-pub const SCHEMA: u32 = 2;
+pub const SCHEMA: u32 = 3;
 
 /// The JSON object that a command prints.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -110,7 +110,7 @@ mod tests {
             Line::hint("resume it"),
         ]);
         let reply = Reply::new(OutcomeWord::Refused, codes, messages);
-        insta::assert_snapshot!(reply.with("tree", "{}"), @r#"{"codes":["TK1001"],"hints":["resume it"],"notes":[],"outcome":"refused","reasons":["the cluster is stopped"],"schema":2,"warnings":[],"tree":{}}"#);
-        insta::assert_snapshot!(Reply::ok(Messages::default()).with("n", "1e999"), @r#"{"codes":[],"hints":[],"notes":[],"outcome":"ok","reasons":[],"schema":2,"warnings":[],"n":1e999}"#);
+        insta::assert_snapshot!(reply.with("tree", "{}"), @r#"{"codes":["TK1001"],"hints":["resume it"],"notes":[],"outcome":"refused","reasons":["the cluster is stopped"],"schema":3,"warnings":[],"tree":{}}"#);
+        insta::assert_snapshot!(Reply::ok(Messages::default()).with("n", "1e999"), @r#"{"codes":[],"hints":[],"notes":[],"outcome":"ok","reasons":[],"schema":3,"warnings":[],"n":1e999}"#);
     }
 }

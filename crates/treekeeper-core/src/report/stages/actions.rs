@@ -56,7 +56,7 @@ impl<'a> StageActions<'a> {
         clusters.sort_by_key(|cluster| {
             (
                 cluster.status.failed_tree().is_none(),
-                cluster.status.word().rank(),
+                cluster.status.state().rank(),
             )
         });
         StageActions {

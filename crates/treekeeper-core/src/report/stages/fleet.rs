@@ -15,7 +15,7 @@ use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailab
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;
 use crate::report::status::{NextStep, Quotations};
-use crate::status::{ClusterCondition, ClusterStatus, Condition, Health, HealthReason, Kind, SyncStatus};
+use crate::status::{ClusterStatus, Condition, Health, HealthReason, Kind, State, SyncStatus};
 
 /// A cluster with its status.
 type MemberStatus<'a> = (&'a Member, ClusterStatus);
@@ -56,7 +56,7 @@ pub struct StageReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterReport {
     pub name: String,
-    pub state: ClusterCondition,
+    pub state: State,
     #[serde(default)]
     pub sync: SyncStatus,
     #[serde(default)]
@@ -86,7 +86,7 @@ impl FleetReport {
                     Some((member, in_fleet(statuses.get(&member.name)?, facts, member, view)))
                 })
                 .collect();
-            all.sort_by_key(|(_, status)| status.word().rank());
+            all.sort_by_key(|(_, status)| status.state().rank());
             all
         };
 
@@ -171,7 +171,7 @@ impl FleetReport {
 
     /// Returns the exit code of `fleet --exit-code`: the first of 5, 8, 2 and 4 that applies to a cluster.
     pub fn exit(&self) -> Exit {
-        use ClusterCondition as Is;
+        use State as Is;
         let exit = |cluster: &ClusterReport| match cluster.state {
             Is::Ok | Is::Watching => Exit::Done,
             Is::Stopped => Exit::Stopped,
@@ -272,7 +272,7 @@ impl ClusterReport {
         };
         ClusterReport {
             name: member.name.clone(),
-            state: status.word(),
+            state: status.state(),
             sync: status.sync(),
             health: status.health(),
             commit,
@@ -326,14 +326,14 @@ pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
 
 /// Returns the reason for a cluster's state, and those of the other states that need a step of their own.
 fn detail(status: &ClusterStatus) -> Phrase {
-    use ClusterCondition as Is;
+    use State as Is;
     let mut shown: Vec<&Condition> = status.conditions.iter().collect();
-    shown.sort_by_key(|condition| condition.word().rank());
-    shown.dedup_by_key(|condition| condition.word());
-    shown.retain(|condition| match condition.word() {
+    shown.sort_by_key(|condition| condition.state().rank());
+    shown.dedup_by_key(|condition| condition.state());
+    shown.retain(|condition| match condition.state() {
         Is::Ok => false,
         Is::Failed | Is::Suspect | Is::Pinned | Is::Paused | Is::Unknown => true,
-        word => word == status.word() || condition.kind() == Kind::StopDue,
+        state => state == status.state() || condition.kind() == Kind::StopDue,
     });
 
     let message = |condition: &Condition| match (condition, status.hold_origin(condition)) {
@@ -363,7 +363,7 @@ fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
 fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a MemberStatus<'a>>) -> Option<Phrase> {
     let mut open = clusters
         .into_iter()
-        .filter(|(_, status)| status.word() != ClusterCondition::Ok);
+        .filter(|(_, status)| status.state() != State::Ok);
     let (first, status) = open.next()?;
     let others = match open.count() {
         0 => Phrase::default(),
@@ -407,10 +407,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
             !member.has_passed(commit)
                 && !lacks_approval
                 && (decision.targets.contains_key(&member.name) || !has_rejected(member))
-        }) || matches!(
-            status.word(),
-            ClusterCondition::Unreachable | ClusterCondition::Ungated
-        )
+        }) || matches!(status.state(), State::Unreachable | State::Ungated)
     };
 
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));

@@ -9,7 +9,7 @@ use treekeeper_sync::access::Role;
 use super::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
-use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind, next};
+use crate::status::{ClusterStatus, Condition, Kind, State, next};
 
 /// The two ways out of a daemon that is down.
 pub const DAEMON_DOWN_HINT: &str =
@@ -68,10 +68,11 @@ impl ClusterStatus {
             };
         }
 
-        let word = self.word();
-        let is_leading = |condition: &&Condition| match word {
-            ClusterCondition::Ok => condition.kind() == Kind::GitDown,
-            word => condition.word() == word,
+        let state = self.state();
+        let is_leading = |condition: &&Condition| match state {
+            State::Ok => condition.kind() == Kind::GitDown,
+            State::Unknown if condition.kind() == Kind::NoDaemon => true,
+            state => condition.state() == state,
         };
         let (headline, cause) = self
             .conditions
@@ -133,6 +134,7 @@ impl ClusterStatus {
             Is::Reloading(_) => ("A reload is running", message),
             Is::Watching(_) => ("The deployed commit is being watched", None),
             Is::Observing => ("The tree is being compared", None),
+            Is::NoDaemon(_) => ("No daemon is running", None),
             Is::Ungated(_) => ("The deployed commit bypassed the stages", None),
             Is::Incomparable(_) | Is::NoRepository => ("The drift is unknown", message),
             _ => ("The health is unknown", message),

@@ -1,15 +1,13 @@
-//! The JSON of a status, with and without a daemon. These types are only written, so their fields are private.
+//! The JSON of a status, with and without a daemon. These types are only written, so most fields are private.
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::cluster::ClusterState;
-use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{CommandLine, Phrase, Revision, phrase, printable};
-use treekeeper_sync::action::{Step, StepAction, StepKind, Subject};
+use treekeeper_sync::action::{Step, StepKind};
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::observation::DaemonPresence;
@@ -18,27 +16,19 @@ use crate::promotion::{FailedChange, Verdict};
 use crate::report::hint::Invocation;
 use crate::report::hosts::{RolloutReport, skipped_canaries};
 use crate::report::lock::CandidateReport;
-use crate::report::reply::{Reply, SCHEMA};
+use crate::report::reply::{Messages, Reply};
 use crate::report::times::Times;
 use crate::status::drift::Drift;
 use crate::status::hosts::MissingReport;
 use crate::status::owed::FollowUpReport;
 use crate::status::reading::{AheadReport, HostReport, ReadingWithDrift};
-use crate::status::{
-    Busy, Cause, ClusterCondition, ClusterStatus, Condition, Health, HeldBack, Kind, Summary, SyncStatus,
-    next,
-};
+use crate::status::{Busy, ClusterStatus, Condition, Health, HeldBack, Kind, State, SyncStatus, next};
 
 /// The status of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "ClusterStatus")]
 pub struct StatusReport {
-    /// The version of this interface; it is raised when a field changes its meaning or is removed.
-    #[schemars(extend("const" = SCHEMA))]
-    schema: u32,
-    state: Summary,
-    /// The same as `state`, under the name that `status --json` also has without a daemon.
-    condition: Summary,
+    state: State,
     sync: SyncStatus,
     health: Health,
     /// The commits that the cluster's stage holds back, oldest first.
@@ -66,13 +56,13 @@ pub struct StatusReport {
     zxid: Option<i64>,
     /// How many commits the deployed commit is behind the newest, if known.
     behind: Option<usize>,
+    /// The same count with the time of its fetch, if the command has asked git; null in a daemon's own status.
+    ahead: Option<AheadReport>,
     drift: Drift,
     /// Znodes that drift again after every heal; safe to print.
     contested: Vec<String>,
     /// Why the newest commit is not deployed.
     blockers: Vec<Phrase>,
-    /// The codes of the blockers for `explain`.
-    codes: Vec<Code>,
     /// Sorted by name.
     hosts: Vec<HostReport>,
     /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
@@ -80,8 +70,8 @@ pub struct StatusReport {
     hosts_unknown: Option<String>,
     /// Whether the hosts have converged, by the rules of `[hosts]`; null while the cluster cannot be read.
     convergence: Option<HostConvergence>,
-    /// Whether this replica deploys, heals and notifies.
-    is_leader: bool,
+    /// Whether this replica deploys, heals and notifies; null without a daemon, and with `--fetch`.
+    is_leader: Option<bool>,
     /// Whether a daemon serves the cluster.
     daemon: DaemonPresence,
     /// The leader, if known; safe to print.
@@ -95,13 +85,14 @@ pub struct StatusReport {
     missing: Vec<MissingReport>,
     /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
     rollout: Option<RolloutReport>,
+    /// The canaries that were offline when the version was synced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped_canaries: Vec<String>,
     times: Times,
     /// When each source of these facts was last observed.
     observed: ObservationTimes,
     /// Every stop, pause and pin, with the command that lifts it.
     holds: Vec<HoldReport>,
-    /// The deployed commit, if it has failed on hosts.
-    failed_deploy: Option<FailedDeployReport>,
     /// The commits behind a failure, whether it is live or was rolled back.
     #[serde(skip_serializing_if = "Option::is_none")]
     failed_change: Option<FailedChange>,
@@ -121,119 +112,21 @@ pub struct StatusReport {
     /// Whether ALL STOP was set at the last reading, regardless of `state`.
     #[serde(rename = "stopped")]
     is_stopped: bool,
-    /// The word that the text of `status`, `fleet` and the dashboard show.
-    word: ClusterCondition,
-    /// The next steps, the safest first.
-    next_steps: Vec<NextStep>,
-}
-
-/// The JSON of `status` without a daemon, in which `state` is treekeeper's own znode.
-#[derive(Serialize, JsonSchema)]
-pub struct LocalStatus<'a> {
-    #[serde(flatten)]
-    reading: ReadingReport,
-    /// The daemon's `state`.
-    condition: Summary,
-    /// One sentence about the whole status.
-    sentence: String,
-    sync: SyncStatus,
-    health: Health,
-    /// The commits that the cluster's stage holds back, oldest first.
-    held_back: &'a [HeldBack],
-    /// The newest commit, as it was last resolved.
-    target: Option<&'a str>,
-    /// The branch that syncs deploy, if it is known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    branch: Option<&'a str>,
-    /// A note if the clone has another branch checked out, whose commits are not deployed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    unfollowed: Option<&'a str>,
-    /// How many commits the deployed commit is behind the newest, if known.
-    behind: Option<usize>,
-    /// Why the newest commit is not deployed.
-    blockers: &'a [Phrase],
-    problems: Vec<Phrase>,
-    /// Whether a daemon serves the cluster.
-    daemon: DaemonPresence,
-    observed: ObservationTimes,
-    /// The word that the text of `status`, `fleet` and the dashboard show.
-    word: ClusterCondition,
-    /// The next steps, the safest first.
-    next_steps: Vec<NextStep>,
-}
-
-/// The state of a cluster at one read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-struct ReadingReport {
-    /// One sentence.
-    status: String,
-    /// The deployed commit.
-    #[schemars(with = "Option<String>")]
-    commit: Option<Revision>,
-    /// The version that hosts should run, if `/hosts` can be read.
-    version: Option<String>,
-    /// Whether ALL STOP is set.
-    stopped: bool,
-    /// The record of the stop, if there is one.
-    stop: Option<StopReport>,
-    /// Whether host deploys are paused.
-    paused: bool,
-    /// The temporary pauses of automatic syncs and self-healing.
-    pauses: Vec<Pause>,
-    /// Every stop, pause and pin, with the command that lifts it.
-    holds: Vec<HoldReport>,
-    /// The deployed commit, if it has failed on hosts.
-    failed_deploy: Option<FailedDeployReport>,
-    /// The commits behind a failure, whether it is live or was rolled back.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    failed_change: Option<FailedChange>,
-    /// The verdict on the newest deployment, if health checks or stages are configured.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    verdict: Option<Verdict>,
-    /// The reloads and `[[after_sync]]` commands that are owed or have failed.
-    #[serde(skip_serializing_if = "FollowUpReport::is_empty")]
-    after_sync: FollowUpReport,
-    /// Treekeeper's state znode, if it can be read.
-    state: Option<ClusterState>,
-    /// Top-level znodes that no file defines any more.
+    /// Top-level znodes that no file defines any more; null if treekeeper's state cannot be read.
     orphans: Option<BTreeSet<String>>,
-    drift: Drift,
-    /// How far the branch is ahead of the deployed commit, if that is known.
-    ahead: Option<AheadReport>,
     /// How the configuration reads the files, if the tree was deployed from them in another way.
     files: Option<String>,
-    /// Sorted by name.
-    hosts: Vec<HostReport>,
-    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hosts_unknown: Option<String>,
-    /// The hosts in the roster that are offline and not drained.
-    missing: Vec<MissingReport>,
-    /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
-    rollout: Option<RolloutReport>,
-    /// The canaries that were offline when the version was synced.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    skipped_canaries: Vec<String>,
-    /// Whether the hosts have converged, by the rules of `[hosts]`.
-    convergence: HostConvergence,
-    /// The holder of the lock.
+    /// The holder of the lock when the cluster was read.
     holder: Option<CandidateReport>,
-    /// The candidates that wait for the lock.
+    /// The candidates that waited for the lock.
     waiters: Vec<CandidateReport>,
-    /// Deprecated: the holder and the waiters in one list, as 0.1.0 had them.
-    #[schemars(extend("deprecated" = true))]
-    lock: Vec<CandidateReport>,
     /// The znodes that ACLs forbid reading, and that the other fields therefore omit.
     denied: Vec<String>,
-}
-
-/// The actor, the time and the reason of a stop.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-struct StopReport {
-    by: String,
-    /// RFC 3339.
-    at: String,
-    reason: Option<String>,
+    /// The next steps, the safest first.
+    next_steps: Vec<NextStep>,
+    /// Present only if the cluster cannot be read.
+    #[serde(flatten)]
+    pub error: Option<Messages>,
 }
 
 /// When facts were last observed; RFC 3339.
@@ -250,16 +143,6 @@ struct ObservationTimes {
     /// The newest commit and its blockers.
     #[schemars(with = "Option<String>")]
     git: Option<Timestamp>,
-}
-
-/// A commit whose deploy has failed on hosts, or whose failed verdict has stopped the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(default)]
-pub struct FailedDeployReport {
-    commit: String,
-    hosts: Vec<String>,
-    /// The steps that replace the commit; their action is `sync`, `rollback`, `approve`, `wait` or `plan`.
-    next_steps: Vec<NextStep>,
 }
 
 /// A next step. The clients of a daemon read it back, to add their own options to its command.
@@ -281,11 +164,10 @@ pub struct NextStep {
 }
 
 /// A stop, pause or pin, which holds the cluster or its daemons until it is lifted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HoldReport {
     /// The hold's author, time and reason, if recorded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<Phrase>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.
     kind: String,
@@ -297,18 +179,26 @@ pub struct HoldReport {
 }
 
 impl ClusterStatus {
-    /// Returns the JSON that a daemon publishes.
-    pub fn published(&self, reader: &Invocation) -> StatusReport {
+    /// Returns the JSON of `status` and of the API.
+    pub fn reply(&self, reader: &Invocation) -> Reply<StatusReport> {
+        let outcome = match self.known.outage {
+            Some(_) => OutcomeWord::Failed,
+            None => OutcomeWord::Ok,
+        };
+        Reply::new(outcome, self.codes().to_vec(), self.report(reader))
+    }
+
+    fn report(&self, reader: &Invocation) -> StatusReport {
         let known = &self.known;
         let reading = self.reading();
         // During an outage, the holds and the failure are those of the last reading.
         let last_read = self.amended(|known| known.outage = None);
+        // The first contender holds the lock, and the others wait for it.
+        let contenders = reading.iter().flat_map(|reading| &reading.observation.contenders);
+        let mut candidates = contenders.map(CandidateReport::of);
 
         StatusReport {
-            schema: SCHEMA,
-            state: self.summary(),
-            condition: self.summary(),
-            word: self.word(),
+            state: self.state(),
             daemon: self.daemon(),
             sync: self.sync(),
             health: self.health(),
@@ -322,10 +212,10 @@ impl ClusterStatus {
             observed_at: self.observed_at(),
             zxid: reading.and_then(ReadingWithDrift::zxid).map(|zxid| zxid.0),
             behind: known.behind,
+            ahead: reading.and_then(|reading| reading.ahead.clone()),
             drift: self.drift().clone(),
             contested: known.contested.clone(),
             blockers: self.blockers().to_vec(),
-            codes: self.codes().to_vec(),
             hosts: self.hosts().to_vec(),
             hosts_unknown: self.hosts_unknown().map(str::to_owned),
             convergence: if known.outage.is_none() {
@@ -333,16 +223,18 @@ impl ClusterStatus {
             } else {
                 None
             },
-            is_leader: self.is_leader(),
+            is_leader: (!known.is_complete).then(|| self.is_leader()),
             leader: known.leader.clone(),
             pauses: known.pauses().to_vec(),
             git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
             missing: self.missing().to_vec(),
             rollout: reading.and_then(|reading| RolloutReport::of(reading.cluster())),
+            skipped_canaries: reading
+                .map(|reading| skipped_canaries(reading.cluster()))
+                .unwrap_or_default(),
             times: self.times(),
             observed: self.observation_times(),
             holds: last_read.holds(reader),
-            failed_deploy: last_read.failed_deploy(reader),
             failed_change: last_read.failed_change().cloned(),
             verdict: self.verdict().cloned(),
             after_sync: reading
@@ -352,7 +244,18 @@ impl ClusterStatus {
             problems: self.problems(),
             busy: known.busy.clone(),
             is_stopped: self.has(Kind::Stopped),
+            orphans: known
+                .state()
+                .map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
+            files: reading.and_then(|reading| reading.files.clone()),
+            holder: candidates.next(),
+            waiters: candidates.collect(),
+            denied: reading.map(ReadingWithDrift::denied).unwrap_or_default(),
             next_steps: self.next_steps(reader),
+            error: known.outage.clone().map(|why| Messages {
+                reasons: vec![why],
+                ..Messages::default()
+            }),
         }
     }
 
@@ -361,79 +264,9 @@ impl ClusterStatus {
         let timeless = |status: &ClusterStatus| StatusReport {
             observed_at: None,
             observed: ObservationTimes::default(),
-            ..status.published(&Invocation::default())
+            ..status.report(&Invocation::default())
         };
-        timeless(self) == timeless(other)
-    }
-
-    /// Returns the JSON without a daemon; `None` if the cluster was never read.
-    pub fn local(&self, reader: &Invocation) -> Option<Reply<LocalStatus<'_>>> {
-        let status = LocalStatus {
-            reading: self.reading_report(self.reading()?, reader),
-            condition: self.summary(),
-            word: self.word(),
-            daemon: self.daemon(),
-            sentence: self.sentence().into(),
-            sync: self.sync(),
-            health: self.health(),
-            held_back: &self.known.held_back,
-            target: self.target().map(Revision::as_str),
-            branch: self.branch(),
-            unfollowed: self.known.unfollowed.as_deref(),
-            behind: self.known.behind,
-            blockers: self.blockers(),
-            problems: self.problems(),
-            observed: self.observation_times(),
-            next_steps: self.next_steps(reader),
-        };
-        Some(Reply::new(OutcomeWord::Ok, self.codes().to_vec(), status))
-    }
-
-    /// Returns the fields that only the JSON without a daemon has in this form.
-    fn reading_report(&self, reading: &ReadingWithDrift, reader: &Invocation) -> ReadingReport {
-        let cluster = reading.cluster();
-        let state = cluster.state.state();
-        // The first contender holds the lock, and the others wait for it.
-        let lock: Vec<CandidateReport> = reading
-            .observation
-            .contenders
-            .iter()
-            .map(CandidateReport::of)
-            .collect();
-
-        ReadingReport {
-            status: reading.sentence().into(),
-            commit: reading.commit.clone(),
-            version: reading.version(),
-            stopped: reading.stopped,
-            stop: cluster.stop_note().map(|note| StopReport {
-                by: note.by.clone(),
-                at: note.at.clone(),
-                reason: note.reason.as_deref().map(str::to_owned),
-            }),
-            paused: reading.paused,
-            pauses: reading.pauses.clone(),
-            holds: self.holds(reader),
-            failed_deploy: self.failed_deploy(reader),
-            failed_change: self.failed_change().cloned(),
-            verdict: reading.verdict.clone(),
-            after_sync: reading.after_sync.clone(),
-            state: state.cloned(),
-            orphans: state.map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
-            drift: reading.drift.clone(),
-            ahead: reading.ahead.clone(),
-            files: reading.files.clone(),
-            hosts: reading.hosts.clone(),
-            hosts_unknown: reading.hosts_unknown.clone(),
-            missing: reading.missing.clone(),
-            rollout: RolloutReport::of(cluster),
-            skipped_canaries: skipped_canaries(cluster),
-            convergence: reading.convergence().clone(),
-            holder: lock.first().cloned(),
-            waiters: lock.iter().skip(1).cloned().collect(),
-            lock,
-            denied: reading.denied(),
-        }
+        self.codes() == other.codes() && timeless(self) == timeless(other)
     }
 
     /// Returns the milestones of the newest commit.
@@ -454,7 +287,7 @@ impl ClusterStatus {
 
     /// Returns the next steps as JSON.
     pub fn next_steps(&self, reader: &Invocation) -> Vec<NextStep> {
-        self.listed_steps()
+        self.steps()
             .iter()
             .map(|step| NextStep::of(step, reader))
             .collect()
@@ -465,36 +298,6 @@ impl ClusterStatus {
             .iter()
             .filter_map(|condition| HoldReport::of(condition, self.hold_origin(condition), reader))
             .collect()
-    }
-
-    /// Returns the failed commit in the cases, and with the names of actions, that earlier releases had.
-    fn failed_deploy(&self, reader: &Invocation) -> Option<FailedDeployReport> {
-        let stopped = self.find(Kind::Stopped).and(self.find(Kind::Failed));
-        let failed = self.find(Kind::FailedOnHosts).or(stopped)?.failed_tree()?;
-        let replacing = |step: &Step| {
-            let action = match step.action.as_ref()? {
-                StepAction::Run(action) => action.kind().name(),
-                StepAction::Show(Subject::NewStatus) => "sync",
-                StepAction::Show(Subject::Rollback(_)) => "rollback",
-                StepAction::Show(Subject::Plan) => "plan",
-                StepAction::Show(Subject::Fleet | Subject::Progress(_)) => "wait",
-                _ => return None,
-            };
-            let is_released = ["sync", "rollback", "approve", "wait", "plan"].contains(&action);
-            is_released.then(|| NextStep {
-                action: action.to_owned(),
-                ..NextStep::of(step, reader)
-            })
-        };
-
-        Some(FailedDeployReport {
-            commit: failed.commit.to_string(),
-            hosts: match &failed.cause {
-                Cause::Hosts(hosts) => hosts.clone(),
-                Cause::Verdict(_) | Cause::Stage(_) => Vec::new(),
-            },
-            next_steps: self.steps().iter().filter_map(replacing).collect(),
-        })
     }
 }
 
@@ -508,6 +311,7 @@ impl NextStep {
     pub fn is_wait(&self) -> bool {
         self.kind == Some(StepKind::Wait)
     }
+
     fn of(step: &Step, reader: &Invocation) -> NextStep {
         let arguments = step.command().unwrap_or_default();
         let mut next = NextStep {
@@ -572,10 +376,5 @@ impl HoldReport {
             text: printable(&text).into_owned(),
             command: reader.command(&command).to_string(),
         })
-    }
-
-    /// Returns the row of a hold that an old daemon has reported.
-    pub(crate) fn row(&self) -> String {
-        format!("hold      {}", self.text)
     }
 }

@@ -11,7 +11,7 @@ mod tests;
 mod text;
 
 pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
-pub use json::{FailedDeployReport, HoldReport, LocalStatus, NextStep, StatusReport};
+pub use json::{HoldReport, NextStep, StatusReport};
 pub use monitoring::MonitorReport;
 pub use quotations::Quotations;
 pub use sentence::{HEAL_WITHHELD, capitalized};
@@ -19,7 +19,7 @@ pub use sentence::{HEAL_WITHHELD, capitalized};
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]
 pub use crate::status::{
-    Attempt, Busy, Cause, ClusterCondition, ClusterStatus, Condition, FailedTree, GitFailure, Health,
-    HealthReason, HealthState, HeldBack, Kind, Newest, RollbackPlan, StatusInputs, Summary, SyncReason,
-    SyncState, SyncStatus, next,
+    Attempt, Busy, Cause, ClusterStatus, Condition, FailedTree, GitFailure, Health, HealthReason,
+    HealthState, HeldBack, Kind, Newest, RollbackPlan, State, StatusInputs, SyncReason, SyncState,
+    SyncStatus, next,
 };

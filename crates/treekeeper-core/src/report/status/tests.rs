@@ -46,7 +46,7 @@ fn poll(revision: &str, outcome: Outcome) -> Attempt {
 
 fn said(known: &StatusInputs) -> String {
     let report = ClusterStatus::of(known);
-    format!("{}: {}", report.summary().into_str(), report.sentence())
+    format!("{}: {}", report.state().into_str(), report.sentence())
 }
 
 fn drift(set: usize) -> Drift {
@@ -70,31 +70,31 @@ fn never_synced_cluster_is_not_in_sync_while_git_is_unreachable() {
         poll: Some(poll("", Outcome::Failed(Failure::new("git is away"))).into()),
         ..StatusInputs::default()
     };
-    insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
+    insta::assert_snapshot!(said(&known), @"waiting: Never synced: /hosts does not exist. No commit is known yet: git is away.");
 }
 
 #[test]
 fn state_and_sentence_summarize_the_cluster_status() {
     let deployed = format!("\"{DEPLOYED}\"");
     let mut known = StatusInputs::default();
-    insta::assert_snapshot!(said(&known), @"observing: The daemon is starting.");
+    insta::assert_snapshot!(said(&known), @"unknown: The daemon is starting.");
     known.outage = Some("no server answers".to_owned());
-    insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
+    insta::assert_snapshot!(said(&known), @"unreachable: The cluster cannot be read: no server answers.");
     known.cluster = cluster(&deployed, drift(0));
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
-    assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
+    assert!(said(&known).starts_with("unreachable: The cluster cannot be read: no server answers."));
     assert!(!ClusterStatus::of(&known).is_leader());
     known.outage = None;
-    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
+    insta::assert_snapshot!(said(&known), @"ok: At version 0defaced0def.");
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     known.record_poll(poll(NEWER, Outcome::Planned), Timestamp::UNIX_EPOCH);
-    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waiting for a sync.");
+    insta::assert_snapshot!(said(&known), @"drifted: feed1234feed is planned and waiting for a sync.");
     known.record_poll(
         poll(NEWER, Outcome::Failed(Failure::new("git is away"))),
         Timestamp::UNIX_EPOCH,
     );
-    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is not deployed yet: git is away.");
+    insta::assert_snapshot!(said(&known), @"drifted: feed1234feed is not deployed yet: git is away.");
     let unchanged = Receipt {
         outcome: Outcome::InSync,
         revision: Revision::parse(NEWER),
@@ -104,9 +104,9 @@ fn state_and_sentence_summarize_the_cluster_status() {
     known.cluster = cluster(&deployed, drift(0));
     let failed = known.poll.clone();
     known.record_poll(Attempt::of(&unchanged, Command::Serve), Timestamp::UNIX_EPOCH);
-    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
+    insta::assert_snapshot!(said(&known), @"ok: At version 0defaced0def.");
     (known.poll, known.is_stalled) = (failed, true);
-    insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
+    insta::assert_snapshot!(said(&known), @"blocked: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
     insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or a manual edit.");
 }
@@ -132,9 +132,9 @@ fn unverified_tree_is_not_reported_as_in_sync() {
         ..StatusInputs::default()
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
-    insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def. The tree is being compared with the deployed commit.");
+    insta::assert_snapshot!(said(&known), @"waiting: At version 0defaced0def. The tree is being compared with the deployed commit.");
     known.is_standby = true;
-    assert_eq!(ClusterStatus::of(&known).summary(), Summary::Observing);
+    assert_eq!(ClusterStatus::of(&known).state(), State::Waiting);
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn blocker_clears_with_its_cause_and_an_invalid_commit_is_blocked() {
     assert_eq!(ClusterStatus::of(&known).codes(), [Code::STOPPED]);
     known.cluster = cluster(&format!("\"{DEPLOYED}\""), drift(0));
     let report = ClusterStatus::of(&known);
-    assert_eq!((report.summary(), report.blockers().len()), (Summary::Pending, 0));
+    assert_eq!((report.state(), report.blockers().len()), (State::Pending, 0));
     let too_large = Failure::new("a file is too large").with_code(Code::TOO_MUCH_TEXT);
     known.record_poll(poll(NEWER, Outcome::Failed(too_large)), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"blocked: feed1234feed is not deployed: a file is too large.");

@@ -43,7 +43,7 @@ impl ClusterStatus {
 
     /// Returns the status as text; safe to print.
     pub fn text(&self, subjects: &Subjects, reader: &Invocation, rows: Rows, now: Timestamp) -> String {
-        let mut lines = vec![("state", self.word().into_str().into())];
+        let mut lines = vec![("state", self.state().into_str().into())];
         if let Some((_, cause)) = self.failure() {
             let failed = self.failure_lines(subjects).into_iter();
             lines.extend(failed.map(|line| ("failed", line.into())));
@@ -124,7 +124,7 @@ impl ClusterStatus {
 
     /// Returns a row for each step that is shown, and one that counts the others.
     fn step_lines(&self, subjects: &Subjects, reader: &Invocation, rows: Rows) -> Vec<Row> {
-        let all = self.listed_steps();
+        let all = self.steps();
         let shown = match rows {
             Rows::Notable => self.decision(),
             Rows::All => all.clone(),
@@ -145,7 +145,7 @@ impl ClusterStatus {
         if let ([only], Rows::Notable) = (&holds[..], rows) {
             let text = only.text();
             let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
-            let is_in_headline = only.label == self.word().into_str() && self.headline().contains(origin);
+            let is_in_headline = only.label == self.state().into_str() && self.headline().contains(origin);
             if is_in_headline && self.decision().iter().any(|step| step.command() == only.command) {
                 return Vec::new();
             }

@@ -70,7 +70,8 @@ fn is_plain_sync(step: &Step) -> bool {
     step.kind == StepKind::Act && step.consequences.is_empty() && matches!(step.run(), Some(Action::Sync(_)))
 }
 
-fn start(conditions: &[Condition]) -> Step {
+/// Returns the step that starts the daemon, with the commit that it would deploy.
+pub(super) fn start(conditions: &[Condition]) -> Step {
     let is_held = conditions
         .iter()
         .any(|condition| HOLDS.contains(&condition.kind()));

@@ -1,9 +1,9 @@
 //! The next steps for changes that other clients have made to the tree.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, printable};
+use treekeeper_model::{NAMED_MAX, ZnodePath, printable};
+use treekeeper_sync::action::Step;
 use treekeeper_sync::action::StepKind::Decide;
-use treekeeper_sync::action::{Step, StepAction};
 use treekeeper_sync::remedies::SyncCommand;
 use treekeeper_sync::remedies::safe_steps;
 
@@ -12,7 +12,6 @@ use crate::adoption::ignore_entry;
 
 /// The consequence of a sync that replaces drift.
 pub(super) const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
-const REVERT: &str = "or revert the tree to";
 
 /// Returns the steps for drift that is on the screen: to keep it, to leave `subtrees` to an application, and to
 /// revert it if `repair` would be accepted.
@@ -21,35 +20,7 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_
     steps.extend(leave_to_application(subtrees));
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
-    steps.extend(repair.map(|repair| repair.step(Decide, REVERT)));
-    steps
-}
-
-/// Adds the ways to end drift after the step that shows it: to keep it, and to revert it to a `repairable` commit.
-/// Scripts read them in the JSON of a status.
-pub fn with_ways_to_end_drift(mut steps: Vec<Step>, repairable: Option<&Revision>) -> Vec<Step> {
-    let captures = |step: &Step| {
-        matches!(
-            step.action,
-            Some(StepAction::Capture(_) | StepAction::CaptureDrift)
-        )
-    };
-    let Some(shown) = steps.iter().position(|step| *step == safe_steps::show_drift()) else {
-        return steps;
-    };
-
-    let last = match steps.iter().rposition(captures) {
-        Some(capture) => capture.max(shown),
-        None => {
-            let leave = "if the drift is an application's state, add the rule that the diff offers for it";
-            steps.insert(shown + 1, safe_steps::capture(&[], false));
-            steps.insert(shown + 2, Step::new(Decide, leave));
-            shown + 2
-        }
-    };
-    if let Some(commit) = repairable {
-        steps.insert(last + 1, SyncCommand::repair(commit).step(Decide, REVERT));
-    }
+    steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
     steps
 }
 

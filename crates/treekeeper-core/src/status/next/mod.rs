@@ -19,6 +19,7 @@ use treekeeper_sync::action::{Deployer, Step, Subject};
 use treekeeper_sync::remedies::Command;
 use treekeeper_sync::remedies::safe_steps::{push_fix, safe_steps};
 
+use crate::observation::DaemonPresence;
 use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, Kind};
@@ -29,7 +30,7 @@ use progress::{for_failing_fetch, held_back};
 use recovery::{name_retried_clusters, still_unhealthy};
 use situation::{Situation, distinct, without_plan};
 
-pub use drift::{for_drift, for_reported_acls, with_ways_to_end_drift};
+pub use drift::{for_drift, for_reported_acls};
 pub use holds::{end_of, lifting};
 pub use progress::{after_interruption, after_plan, after_preview};
 pub use review::in_review;
@@ -170,6 +171,16 @@ impl Situation<'_> {
                     .iter_mut()
                     .for_each(|step| daemon::delegate(step, has_daemon));
             }
+        }
+
+        // A dead daemon needs attention even if the cluster has no work for it.
+        let is_idle = by_kind.iter().all(|(_, steps)| steps.is_empty()) && !self.has(Kind::Refused);
+        if is_idle
+            && self
+                .missing_daemon()
+                .is_some_and(|daemon| daemon.presence == DaemonPresence::Down)
+        {
+            by_kind.push((Kind::NoDaemon, vec![daemon::start(self.conditions)]));
         }
         by_kind
     }

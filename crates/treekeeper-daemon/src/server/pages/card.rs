@@ -5,7 +5,7 @@
 use treekeeper_core::report::fleet::{ClusterReport, StageReport};
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::Quotations;
-use treekeeper_core::status::{ClusterCondition, ClusterStatus, Condition, Kind};
+use treekeeper_core::status::{ClusterStatus, Condition, Kind, State};
 use treekeeper_model::{Phrase, Revision, SpanKind, counted, phrase};
 use treekeeper_sync::action::Step;
 
@@ -36,7 +36,7 @@ pub(super) struct Card {
 /// Clusters with the same state, commit, cause and step.
 pub(super) struct Row {
     names: Vec<String>,
-    pub(super) state: ClusterCondition,
+    pub(super) state: State,
     pub(super) tone: &'static str,
     /// Their commit, unless that is the card's.
     pub(super) commit: Option<Commit>,
@@ -50,7 +50,7 @@ pub(super) struct Row {
 pub(super) struct Urgency {
     color: Option<usize>,
     is_untroubled: bool,
-    state: ClusterCondition,
+    state: State,
 }
 
 impl Card {
@@ -129,7 +129,7 @@ impl Row {
         let cause = cause_of(status).and_then(|cause| Quotations::default().condense(&cause));
         Row {
             names: vec![cluster.name.clone()],
-            state: status.word(),
+            state: status.state(),
             tone: tone(status),
             commit: commit.map(|commit| Commit::new(commit.as_str(), known)),
             cause: cause.map(Phrase::capitalized),
@@ -167,7 +167,7 @@ impl Row {
 
 /// Returns the one cause of a cluster's state: a failure that is live, its hold, or its most serious condition.
 fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
-    let state = status.word();
+    let state = status.state();
     if let Some(failed) = status.failed_tree() {
         return Some(failed.reason());
     }
@@ -181,17 +181,17 @@ fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
     {
         return Some(sentences::hold(hold));
     }
-    if let (ClusterCondition::Failed, Some((commit, cause))) = (state, status.failure()) {
+    if let (State::Failed, Some((commit, cause))) = (state, status.failure()) {
         return Some(phrase!("{} was rolled back: {}", commit, cause));
     }
-    if state != ClusterCondition::Ok {
+    if state != State::Ok {
         // A due comparison passes by itself, and explains the least.
         let conditions = status
             .conditions
             .iter()
-            .filter(|condition| condition.word() == state);
+            .filter(|condition| condition.state() == state);
         let leading = conditions.min_by_key(|condition| condition.kind() == Kind::Observing);
-        return leading.map(Condition::message);
+        return leading.or(status.find(Kind::NoDaemon)).map(Condition::message);
     }
 
     // The headline of the page reports a failing fetch.
@@ -204,8 +204,8 @@ impl Urgency {
         let own_tone = tone(status);
         Urgency {
             color: [BAD, WAIT, GOOD].iter().position(|tone| *tone == own_tone),
-            is_untroubled: !status.word().is_troubled(),
-            state: status.word(),
+            is_untroubled: !status.state().is_troubled(),
+            state: status.state(),
         }
     }
 }

@@ -39,7 +39,7 @@ use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::status::drift::{Drift, UnknownDrift};
-use treekeeper_core::status::{ClusterCondition, ClusterStatus, HealthReason, HealthState, Kind, SyncState};
+use treekeeper_core::status::{ClusterStatus, HealthReason, HealthState, Kind, State, SyncState};
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, short_version, unprintable, with_hidden};
 use treekeeper_sync::access::{Role, judge};
@@ -104,7 +104,7 @@ impl Frame {
     fn new(context: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
         let report = context.handle.published();
         let report = &report.borrow().report;
-        let state = report.word();
+        let state = report.state();
         let is_stopped = report.has(Kind::Stopped);
         // Only a page about a single cluster shows a cluster's name and state in its header.
         let is_of_one = context.is_chosen && part != "/fleet";
@@ -269,10 +269,10 @@ fn tone(status: &ClusterStatus) -> &'static str {
         return BAD;
     }
 
-    match status.word() {
-        ClusterCondition::Failed if status.has_recovered() && status.failed_tree().is_none() => WAIT,
-        ClusterCondition::Unreachable | ClusterCondition::Stopped | ClusterCondition::Failed => BAD,
-        ClusterCondition::Ok if status.problems().is_empty() => GOOD,
+    match status.state() {
+        State::Failed if status.has_recovered() && status.failed_tree().is_none() => WAIT,
+        State::Unreachable | State::Stopped | State::Failed => BAD,
+        State::Ok if status.problems().is_empty() => GOOD,
         _ => WAIT,
     }
 }

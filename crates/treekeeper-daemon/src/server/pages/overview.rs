@@ -15,7 +15,7 @@ use treekeeper_core::report::hosts::RolloutReport;
 use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD, HoldRow, Quotations};
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
-use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
+use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_sync::operation::Timestamp;
@@ -223,7 +223,7 @@ fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
             | Condition::Broken
             | Condition::HostsBroken(_)
             | Condition::OtherFiles(_) => others.push(("warning", condition.message())),
-            Condition::Applying { .. } if report.word() != condition.word() => {
+            Condition::Applying { .. } if report.state() != condition.state() => {
                 others.push(("warning", condition.message()))
             }
             Condition::Watching(_) | Condition::Overdue(_) | Condition::Reloading(_) => {
@@ -389,10 +389,7 @@ fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
 
 /// Returns the forms that hold back the daemon's own work, if it may have any.
 fn forms(report: &ClusterStatus) -> impl Iterator<Item = ActionForm> {
-    let is_held = matches!(
-        report.summary(),
-        Summary::Stopped | Summary::Paused | Summary::Applying
-    );
+    let is_held = report.is_held() || report.has(Kind::Applying);
     let may_pause = !is_held && report.failed_tree().is_none();
     // A standby cannot see whether the leader is working on a pending commit.
     let may_be_running = report.known.busy.is_some()

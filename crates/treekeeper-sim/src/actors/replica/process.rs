@@ -14,7 +14,7 @@ use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::reading::ReadingWithDrift;
-use treekeeper_core::status::{ClusterStatus, StatusInputs, Summary};
+use treekeeper_core::status::{ClusterStatus, Condition, Kind, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_sync::operation::{Outcome, Timestamp};
@@ -22,7 +22,7 @@ use treekeeper_sync::reconciler::{Role, Work};
 
 use super::Fleet;
 use super::service::Service;
-use crate::checker::{Checker, DaemonId, Published, Standing};
+use crate::checker::{Checker, Claim, DaemonId, Published, Standing};
 use crate::driver::Connection;
 use crate::process::{Clock, Session};
 use crate::sabotage::Bug;
@@ -199,7 +199,7 @@ impl daemon::Process for Process {
         }
         let drift_at = status.known.drift_at;
         let published = Published {
-            state: status.summary().into_str(),
+            claim: claim(&status),
             commit: status.commit().map(ToString::to_string),
             target: status.target().map(ToString::to_string),
             reasons: status.blockers().iter().map(ToString::to_string).collect(),
@@ -219,7 +219,7 @@ impl daemon::Process for Process {
                 .borrow_mut()
                 .insert(self.0.cluster, status.clone());
         }
-        let is_unknown = known.outage.is_some() && status.summary() == Summary::Unknown;
+        let is_unknown = known.outage.is_some();
         self.0
             .status
             .set(Some(status).filter(|_| !known.is_standby && !is_unknown));
@@ -293,5 +293,17 @@ impl ObserverTask<Process> for Process {
             done
         };
         join(work, observing).await.0
+    }
+}
+
+fn claim(status: &ClusterStatus) -> Claim {
+    use Kind::*;
+    match status.leading().map(Condition::kind) {
+        None | Some(Standby) => Claim::InSync,
+        Some(HostsHolding | HostsConverging | Reloading | Drifted) => Claim::Deployed,
+        Some(Withheld | Behind | Undeployed | VersionChanged | Released | HeldBack) => Claim::Behind,
+        Some(HostsPaused | SyncsPaused | BetweenBatches | Applying) => Claim::Behind,
+        _ if status.is_blocked() => Claim::Behind,
+        _ => Claim::Trouble,
     }
 }

@@ -2,7 +2,7 @@
 
 use treekeeper_core::controller::{Connection as _, Service as _, rollback};
 use treekeeper_core::promotion::{Cause, Wait};
-use treekeeper_core::status::{Attempt, ClusterCondition, ClusterStatus, Kind, next};
+use treekeeper_core::status::{Attempt, ClusterStatus, Kind, State, next};
 use treekeeper_model::code::Code;
 use treekeeper_sync::action::{
     Action, Deployer, HealBody, RollbackBody, Step, StepAction, StepKind, Subject,
@@ -26,8 +26,7 @@ impl OnCall {
         for round in 0..ROUNDS_MAX {
             self.settle().await;
             let mut clusters = 0..self.fleet.clusters.len();
-            let Some(first) = clusters.find(|cluster| self.status(*cluster).word() != ClusterCondition::Ok)
-            else {
+            let Some(first) = clusters.find(|cluster| self.status(*cluster).state() != State::Ok) else {
                 return;
             };
             open = first;
@@ -62,7 +61,7 @@ impl OnCall {
                 }
             }
             let Some(mut step) = first_action(&steps) else {
-                if status.decision().is_empty() && status.word() != ClusterCondition::Ok {
+                if status.decision().is_empty() && status.state() != State::Ok {
                     self.blame("N2", cluster, "there is no step");
                 }
                 return;

@@ -20,7 +20,7 @@ pub struct StatusArgs {
     ///
     /// The exit code is 2 for drift, a pause, an incomplete sync, or a failed or undeployed commit. It is 4
     /// if hosts have not converged, and 5 if the cluster is stopped. It is 8 if ZooKeeper cannot be read, a
-    /// reload is owed, or the drift is unknown. Drift detection requires the repository.
+    /// reload is owed, the drift is unknown, or the daemon is down. Drift detection requires the repository.
     #[arg(long)]
     exit_code: bool,
     /// Fetch the branch first, instead of using the last fetched commit

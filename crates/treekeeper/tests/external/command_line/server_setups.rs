@@ -120,7 +120,7 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
         .unwrap()
         .to_owned();
     assert_snapshot!(daemon.line_with("watch"), @"warning: the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches, so drift is detected only at each rescan");
-    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first sync", || state(&address)["state"] == "ok");
     fixture.session().set("/a", b"{}");
     waiting::wait("a rescan to find the drift", || {
         state(&address)["drift"]["changed"] == 1

@@ -299,8 +299,8 @@ fn stored_stop_propagates_to_a_cluster_that_was_offline() {
 
         treekeeper.run(&["sync", "--cluster", "down"]).expect(5);
         let status = down.json(5, &["status", "--exit-code"]);
-        assert_eq!(status["stop"]["reason"], "incident");
-        assert_eq!(status["state"]["commit"], FIRST);
+        assert!(status["holds"][0]["origin"].to_string().contains("incident"));
+        assert_eq!(down.session.json("/treekeeper/state")["commit"], FIRST);
     }
 }
 

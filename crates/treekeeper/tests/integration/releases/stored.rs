@@ -129,7 +129,7 @@ fn upgraded_cluster_keeps_its_history_and_syncs_the_next_commit() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         let status = cluster.json(0, &["status", "--exit-code"]);
-        assert_eq!(status["state"]["commit"], FIRST);
+        assert_eq!(status["commit"], FIRST);
         assert_eq!(changes(&cluster.json(0, &["sync"])), changes_of_second_commit());
         cluster.expect_second_commit();
         assert_eq!(cluster.history(), json!([[SECOND, "sync"], [FIRST, "sync"]]));
@@ -163,11 +163,9 @@ fn upgrade_does_not_bump_the_version_of_an_unchanged_tree() {
 fn half_applied_sync_is_completed_after_an_upgrade() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "half-applied.json");
-        let state = &cluster.json(0, &["status"])["state"];
-        assert_eq!(
-            (&state["phase"], &state["to"]),
-            (&json!("applying"), &json!(SECOND))
-        );
+        let status = cluster.json(0, &["status"]);
+        assert_eq!(status["sync"]["reason"], "applying");
+        assert!(status["sentence"].to_string().contains(&SECOND[..12]), "{status}");
         let rest = json!(changes_of_second_commit().as_array().unwrap()[1..]);
         assert_eq!(changes(&cluster.json(0, &["sync"])), rest);
         cluster.expect_second_commit();
@@ -178,10 +176,8 @@ fn half_applied_sync_is_completed_after_an_upgrade() {
 fn stored_stop_keeps_its_reason_and_resumes_at_the_previous_version() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "stopped.json");
-        assert_eq!(
-            cluster.json(5, &["status", "--exit-code"])["stop"]["reason"],
-            "incident"
-        );
+        let stop = &cluster.json(5, &["status", "--exit-code"])["holds"][0];
+        assert!(stop["origin"].to_string().contains("incident"), "{stop}");
         cluster.json(5, &["sync"]);
         cluster.json(0, &["resume"]);
         assert_eq!(cluster.session.json("/hosts")["version"], FIRST);
@@ -192,7 +188,9 @@ fn stored_stop_keeps_its_reason_and_resumes_at_the_previous_version() {
 fn stored_pin_blocks_syncs_until_unpinned() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "pinned.json");
-        assert_eq!(cluster.json(0, &["status"])["state"]["pinned"]["commit"], FIRST);
+        let pin = &cluster.json(0, &["status"])["holds"][0];
+        assert_eq!(pin["kind"], "pin");
+        assert!(pin["text"].to_string().contains(&FIRST[..12]), "{pin}");
         assert_eq!(
             cluster.history(),
             json!([[FIRST, "rollback"], [SECOND, "sync"], [FIRST, "sync"]])
@@ -208,7 +206,7 @@ fn stored_pin_blocks_syncs_until_unpinned() {
 fn stored_pause_is_reported_and_holds_a_sync_if_it_has_a_note() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "paused.json");
-        assert_eq!(cluster.json(0, &["status"])["paused"], true);
+        assert_eq!(cluster.json(0, &["status"])["holds"][0]["kind"], "hosts");
         // Before 0.7.0, a pause was only a version of False.
         if Release::with_holding_agents().any(|later| later.version == release.version) {
             cluster.attach_pause_note();

@@ -191,7 +191,7 @@ impl Scene {
             let steps = status["next_steps"].as_array().unwrap();
 
             let Some(step) = steps.iter().find(|step| step["kind"] != "inspect") else {
-                assert_eq!(status["word"], "ok", "{story}");
+                assert_eq!(status["state"], "ok", "{story}");
                 assert_eq!(status["verdict"]["commit"], self.tip, "{story}");
                 assert_eq!(status["verdict"]["state"], "passed", "{story}");
                 return;

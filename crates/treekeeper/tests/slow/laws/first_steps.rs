@@ -178,7 +178,7 @@ impl Scene {
             .iter()
             .flat_map(|stage| stage["clusters"].as_array().unwrap());
         let row = rows.find(|row| row["name"] == cluster).expect(story);
-        let word = status["word"].as_str().expect(story);
+        let word = status["state"].as_str().expect(story);
         assert_eq!(row["state"], word, "{story}\n{text}");
         assert_eq!(
             row["next_steps"][0]["text"], status["next_steps"][0]["text"],
@@ -366,7 +366,7 @@ fn status_suggests_a_restart_when_a_failure_persists_after_rollback() {
                 .fixture
                 .run(&format!("sync --wait --cluster {cluster}"))
                 .expect(0);
-            assert_eq!(scene.status(cluster, &story)["word"], "ok", "{story}");
+            assert_eq!(scene.status(cluster, &story)["state"], "ok", "{story}");
         }
     }
 }

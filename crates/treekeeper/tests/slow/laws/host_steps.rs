@@ -107,7 +107,7 @@ impl Scene {
     }
 
     fn wait_for_word(&self, word: &str) {
-        wait(word, || self.status()["word"] == word);
+        wait(word, || self.status()["state"] == word);
     }
 
     /// Runs the first step of a status that acts, unless that only waits.
@@ -138,7 +138,7 @@ impl Scene {
     fn follow_to_ok(&mut self) {
         wait("the steps to lead to ok", || {
             let status = self.status();
-            if status["word"] != "ok" {
+            if status["state"] != "ok" {
                 self.follow(&status);
                 return false;
             }

@@ -15,7 +15,7 @@ struct Case {
     /// The response to a failed check, and further configuration.
     configuration: (&'static str, &'static str),
     cause: fn(&Fixture),
-    /// The condition in JSON, the sync status and the health.
+    /// The state, the sync status and the health.
     words: [&'static str; 3],
     /// Of `status --exit-code`, and of `monitor --cluster`.
     exits: [i32; 2],
@@ -26,7 +26,7 @@ const STAGES: &str = "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n";
 
 #[rustfmt::skip]
 const CASES: [Case; 13] = [
-    Case { name: "in sync", configuration: PLAIN, cause: |_| {}, words: ["in-sync", "synced", "healthy"], exits: [0, 0] },
+    Case { name: "in sync", configuration: PLAIN, cause: |_| {}, words: ["ok", "synced", "healthy"], exits: [0, 0] },
     Case { name: "behind", configuration: ("report", "[serve]\nsync = 'manual'\n"), cause: |fixture| drop(fixture.push(2)),
         words: ["pending", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "drifted", configuration: PLAIN, cause: drift, words: ["drifted", "out-of-sync", "healthy"], exits: [2, 0] },
@@ -36,20 +36,20 @@ const CASES: [Case; 13] = [
         words: ["stopped", "synced", "suspended"], exits: [5, 2] },
     Case { name: "paused", configuration: PLAIN, cause: |fixture| act(fixture, "pause --sync --until 2h"),
         words: ["paused", "synced", "suspended"], exits: [2, 0] },
-    Case { name: "pinned", configuration: PLAIN, cause: pin, words: ["blocked", "out-of-sync", "healthy"], exits: [2, 0] },
+    Case { name: "pinned", configuration: PLAIN, cause: pin, words: ["pinned", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "failed", configuration: PLAIN, cause: |fixture| drop(fixture.push(0)),
-        words: ["unhealthy", "synced", "degraded"], exits: [2, 2] },
+        words: ["failed", "synced", "degraded"], exits: [2, 2] },
     Case { name: "rolled back", configuration: ("rollback", ""), cause: |fixture| drop(fixture.push(0)),
-        words: ["blocked", "out-of-sync", "degraded"], exits: [2, 1] },
+        words: ["failed", "out-of-sync", "degraded"], exits: [2, 1] },
     Case { name: "rolled back in a stage", configuration: ("rollback", STAGES), cause: promote_bad,
-        words: ["pending", "out-of-sync", "degraded"], exits: [2, 1] },
+        words: ["failed", "out-of-sync", "degraded"], exits: [2, 1] },
     Case { name: "waiting for a stage", configuration: ("report", STAGES), cause: hold_dev,
-        words: ["pending", "out-of-sync", "healthy"], exits: [2, 0] },
+        words: ["waiting", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "waiting for an approval", cause: await_approval,
         configuration: ("report", "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n"),
-        words: ["pending", "out-of-sync", "healthy"], exits: [2, 0] },
+        words: ["waiting", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "disconnected", configuration: ("report", "[clusters.down]\nzookeeper = '127.0.0.1:1'\nlimits.connect_timeout = '300ms'\n"),
-        cause: |_| {}, words: ["unknown", "unknown", "unknown"], exits: [8, 2] },
+        cause: |_| {}, words: ["unreachable", "unknown", "unknown"], exits: [8, 2] },
 ];
 
 /// The commands whose standard output is the same with and without a daemon.
@@ -158,7 +158,7 @@ fn check(case: &Case) {
 
 fn words(status: &Value) -> [&str; 3] {
     [
-        &status["condition"],
+        &status["state"],
         &status["sync"]["status"],
         &status["health"]["status"],
     ]
@@ -236,11 +236,9 @@ impl Comparison<'_> {
             {
                 assert_eq!(json(&here)[field], json(&there)[field], "{name}: {field}{fetch}");
             }
-            assert!(
-                !is_readable || words(&json(&here)) == *expected,
-                "{name}: {}",
-                here.stdout
-            );
+            for output in [here, there] {
+                assert_eq!(words(&json(&output)), *expected, "{name}: {}", output.stdout);
+            }
         }
         for output in self
             .both(&format!("status -v --cluster {cluster}"))
@@ -273,9 +271,8 @@ impl Comparison<'_> {
                 .expect("the cluster")
                 .clone()
         });
-        assert_eq!(cells[0]["state"], cells[1]["state"], "{name}");
         assert!(
-            cells.iter().all(|cell| words(cell)[1..] == expected[1..]),
+            cells.iter().all(|cell| words(cell) == *expected),
             "{name}: {cells:?}"
         );
         self.compare_state_words(cells[0]["state"].as_str().expect("a state"));

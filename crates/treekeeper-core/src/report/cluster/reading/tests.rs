@@ -57,7 +57,7 @@ fn json_drift_has_counts_or_is_null_when_unknown() {
         set: 2,
         delete: 3,
     }));
-    insta::assert_snapshot!(serde_json::to_value(&known.drift).unwrap(), @r#"{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1}"#);
+    insta::assert_snapshot!(serde_json::to_value(&known.drift).unwrap(), @r#"{"changed":2,"extra":3,"missing":1}"#);
     let unknown = report(Drift::Unknown(UnknownDrift::NoRepository));
     assert_eq!(
         serde_json::to_value(&unknown.drift).unwrap(),

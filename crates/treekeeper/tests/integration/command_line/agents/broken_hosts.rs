@@ -131,12 +131,12 @@ fn retry_resets_the_failed_verdict_without_lifting_the_stop() {
     fixture.run(&format!("retry {commit}")).expect(0);
     let retried = status(&fixture);
     assert_eq!(retried["verdict"]["state"], "watching");
-    assert_eq!(retried["word"], "stopped");
+    assert_eq!(retried["state"], "stopped");
 
     std::fs::remove_file(full).unwrap();
     fixture.run("resume").expect(0);
     fixture.run("sync --wait").expect(0);
-    assert_eq!(status(&fixture)["word"], "ok");
+    assert_eq!(status(&fixture)["state"], "ok");
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn suspect_cluster_is_not_rolled_back_first_for_the_broken_hosts_of_another() {
     wait("the second failure", || {
         status()["next_steps"][0]["action"] == "retry"
     });
-    assert_eq!(status()["word"], "suspect");
+    assert_eq!(status()["state"], "suspect");
     let rows = run("status --cluster two").stdout;
     let steps = rows.lines().filter(|row| row.starts_with("next"));
     let steps = Vec::from_iter(steps.map(|row| row.split('`').next().unwrap())).join("\n");

@@ -95,7 +95,7 @@ fn fmt_check_prints_a_diff_without_writing() {
         }
       ],
       "outcome": "differs",
-      "schema": 2
+      "schema": 3
     }
     "#);
     let output = treekeeper.run(&["fmt", "--check", "trees/b.zkx"]).expect(0);
@@ -153,7 +153,7 @@ fn fmt_skips_invalid_files_and_formats_valid_files() {
         }
       ],
       "outcome": "invalid",
-      "schema": 2
+      "schema": 3
     }
     "#);
 }

@@ -38,7 +38,7 @@ fn validate_reads_files_and_directories() {
       "files": 2,
       "outcome": "ok",
       "protect": [],
-      "schema": 2,
+      "schema": 3,
       "unread": [],
       "warnings": [],
       "znodes": 2
@@ -96,7 +96,7 @@ fn validate_reads_files_and_directories() {
       "files": 3,
       "outcome": "invalid",
       "protect": [],
-      "schema": 2,
+      "schema": 3,
       "unread": [],
       "warnings": [],
       "znodes": 0
@@ -164,7 +164,7 @@ fn json_flag_equals_format_json_and_conflicts_with_other_formats() {
       "files": 1,
       "outcome": "invalid",
       "protect": [],
-      "schema": 2,
+      "schema": 3,
       "unread": [],
       "warnings": [],
       "znodes": 1
@@ -247,7 +247,7 @@ fn validate_reads_treekeeper_toml_next_to_the_tree_files() {
         "/a/**",
         "/roles/*"
       ],
-      "schema": 2,
+      "schema": 3,
       "unread": [],
       "warnings": [],
       "znodes": 1

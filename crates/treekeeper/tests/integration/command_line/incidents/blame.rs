@@ -81,7 +81,7 @@ fn blame_shows_file_line_commit_and_overridden_definitions() {
       },
       "properties": [],
       "revision": "<second>",
-      "schema": 2
+      "schema": 3
     }
     "#);
 }
@@ -156,7 +156,7 @@ fn blame_explains_znodes_not_defined_in_git() {
       "outcome": "ok",
       "path": "/scratch",
       "revision": "<second>",
-      "schema": 2,
+      "schema": 3,
       "why": "foreign"
     }
     "#);

@@ -346,14 +346,14 @@ fn tree_and_resolve_support_json_output() {
     fixture.session().create("/a", br#"{"n":1,"link ->":"/b"}"#);
     fixture.session().create("/a/raw", b"\xff\x1b[31m");
     fixture.session().create_ephemeral("/a/web-1", b"");
-    assert_snapshot!(fixture.printed(&["tree", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/","schema":2,"unread":0,"tree":{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"link ->":"/b","n":1},"children":[{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]},{"name":"web-1","ephemeral":true,"properties":{},"children":[]}]}]}}"#);
-    assert_snapshot!(fixture.printed(&["tree", "/a/raw", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/a/raw","schema":2,"unread":0,"tree":{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]}}"#);
+    assert_snapshot!(fixture.printed(&["tree", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/","schema":3,"unread":0,"tree":{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"link ->":"/b","n":1},"children":[{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]},{"name":"web-1","ephemeral":true,"properties":{},"children":[]}]}]}}"#);
+    assert_snapshot!(fixture.printed(&["tree", "/a/raw", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/a/raw","schema":3,"unread":0,"tree":{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]}}"#);
     assert_snapshot!(fixture.printed(&["resolve", "/a/raw", "--json"]), @r#"
     {
       "codes": [],
       "outcome": "ok",
       "path": "/a/raw",
-      "schema": 2
+      "schema": 3
     }
     "#);
 }

@@ -29,7 +29,7 @@ fn reported(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
     let json: Value = serde_json::from_str(&output.stdout).expect("JSON is printed");
     assert_eq!(
         (&json["schema"], &json["well"]),
-        (&2.into(), &(status == 0).into())
+        (&3.into(), &(status == 0).into())
     );
     let mut lines = String::new();
     for finding in json["findings"].as_array().expect("findings") {

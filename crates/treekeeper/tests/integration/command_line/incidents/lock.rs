@@ -68,38 +68,6 @@ fn lock_show_lists_the_holder_and_waiters() {
     assert_snapshot!(shown(&fixture, &["lock", "show", "--json"]), @r#"
     {
       "codes": [],
-      "contenders": [
-        {
-          "address": "127.0.0.1:PORT",
-          "created_ms": MILLISECONDS,
-          "data": "0",
-          "ephemeral": true,
-          "lock": "zktools",
-          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
-          "role": "holds",
-          "session": "0xSESSION"
-        },
-        {
-          "address": "127.0.0.1:PORT",
-          "created_ms": MILLISECONDS,
-          "data": "{\"by\":\"jim\"}",
-          "ephemeral": true,
-          "lock": "zktools",
-          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
-          "role": "waits",
-          "session": "0xSESSION"
-        },
-        {
-          "address": null,
-          "created_ms": MILLISECONDS,
-          "data": "\\u{1b}[31m",
-          "ephemeral": false,
-          "lock": "zktools",
-          "node": "/ZktoolsLocks/,hosts/by-hand--9999999999",
-          "role": "waits",
-          "session": null
-        }
-      ],
       "holder": {
         "address": "127.0.0.1:PORT",
         "created_ms": MILLISECONDS,
@@ -113,7 +81,7 @@ fn lock_show_lists_the_holder_and_waiters() {
       "lock": "zktools",
       "others": [],
       "outcome": "ok",
-      "schema": 2,
+      "schema": 3,
       "waiters": [
         {
           "address": "127.0.0.1:PORT",
@@ -220,7 +188,6 @@ fn lock_break_removes_holders_and_waiters_by_path() {
     assert_snapshot!(fixture.printed(&["lock", "break", &then, "--json"]), @r#"
     {
       "codes": [],
-      "contenders": [],
       "holder": null,
       "outcome": "applied",
       "removed": {
@@ -231,7 +198,7 @@ fn lock_break_removes_holders_and_waiters_by_path() {
         "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
         "session": "0xSESSION"
       },
-      "schema": 2,
+      "schema": 3,
       "waiters": []
     }
     "#);

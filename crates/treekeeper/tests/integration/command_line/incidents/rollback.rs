@@ -94,7 +94,7 @@ fn history_lists_deployments_newest_first() {
     );
     newest["duration_ms"] = json!("some");
     newest["inverse"] = json!(newest["inverse"].as_str().map(str::len));
-    assert_eq!(reported["schema"], 2);
+    assert_eq!(reported["schema"], 3);
     assert_snapshot!(fixture.words(&format!("{newest:#}")), @r#"
     {
       "acls": 0,
@@ -149,7 +149,7 @@ fn never_synced_cluster_has_empty_history_and_no_rollback_target() {
       "commits": {},
       "deployments": [],
       "outcome": "ok",
-      "schema": 2
+      "schema": 3
     }
     "#);
     fixture.commit("first", ONE);

@@ -48,7 +48,10 @@ fn status_shows_hosts_and_their_errors() {
     host      web-3  no version  behind
     host      web-4  <first short>
     "#);
-    assert_snapshot!(fixture.printed(&["status", "--json"]), @r#"
+    let json = fixture.printed(&["status", "--json"]);
+    let (json, zxid) = json.rsplit_once("\"zxid\": ").unwrap();
+    assert!(zxid.starts_with(|digit: char| digit.is_ascii_digit()), "{zxid}");
+    assert_snapshot!(format!("{json}\"zxid\": ZXID\n}}"), @r#"
     {
       "ahead": {
         "asked_ms": MILLISECONDS,
@@ -58,9 +61,10 @@ fn status_shows_hosts_and_their_errors() {
       "behind": 0,
       "blockers": [],
       "branch": "main",
+      "busy": null,
       "codes": [],
       "commit": "<first>",
-      "condition": "converging",
+      "contested": [],
       "convergence": {
         "behind": [
           "web-2",
@@ -87,46 +91,11 @@ fn status_shows_hosts_and_their_errors() {
       "denied": [],
       "drift": {
         "changed": 0,
-        "created": 0,
-        "deleted": 0,
         "extra": 0,
         "missing": 0
       },
-      "failed_deploy": {
-        "commit": "<first>",
-        "hosts": [
-          "web-2"
-        ],
-        "next_steps": [
-          {
-            "action": "rollback",
-            "arguments": [
-              "rollback",
-              "1",
-              "--dry-run",
-              "--force"
-            ],
-            "command": "treekeeper rollback 1 --dry-run --force",
-            "commit": null,
-            "kind": "inspect",
-            "role": "viewer",
-            "text": "preview the rollback to the previous deployment"
-          },
-          {
-            "action": "sync",
-            "arguments": [
-              "status",
-              "--fetch"
-            ],
-            "command": "treekeeper status --fetch",
-            "commit": null,
-            "kind": "decide",
-            "role": "viewer",
-            "text": "push a fix or a revert, then see how to deploy the new commit"
-          }
-        ]
-      },
       "files": null,
+      "git_stale_since": null,
       "health": {
         "message": "the deploy of <first short> failed on web-2; 2 hosts succeeded",
         "reason": "failed",
@@ -172,16 +141,8 @@ fn status_shows_hosts_and_their_errors() {
           "version": "<first>"
         }
       ],
-      "lock": [
-        {
-          "created_ms": MILLISECONDS,
-          "data": "0",
-          "ephemeral": true,
-          "lock": "zktools",
-          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
-          "session": "0xSESSION"
-        }
-      ],
+      "is_leader": null,
+      "leader": null,
       "missing": [],
       "next_steps": [
         {
@@ -216,55 +177,15 @@ fn status_shows_hosts_and_their_errors() {
         "drift": "TIME",
         "git": "TIME"
       },
+      "observed_at": "TIME",
       "orphans": [],
       "outcome": "ok",
-      "paused": false,
       "pauses": [],
       "problems": [],
       "rollout": null,
-      "schema": 2,
+      "schema": 3,
       "sentence": "Converging: 2 of 4 hosts at <first short>.",
-      "state": {
-        "at": "TIME",
-        "branch": "main",
-        "by": "MACHINE",
-        "commit": "<first>",
-        "from": null,
-        "generation": 1,
-        "grants": {
-          "adopt": false,
-          "allow_delete": null,
-          "allow_rewind": false,
-          "commit": "",
-          "prune_roots": false
-        },
-        "lock": "zktools",
-        "meaning": {
-          "overlay": "merge",
-          "path": "."
-        },
-        "outcomes": [
-          {
-            "commit": "<first>",
-            "step": 0,
-            "sync_id": "HEX"
-          }
-        ],
-        "phase": "clean",
-        "pinned": null,
-        "repository": "<first>",
-        "schema": 1,
-        "seen": "<first>",
-        "seen_sha256": "HEX",
-        "step": 0,
-        "steps": 0,
-        "stop": null,
-        "sync_id": "HEX",
-        "to": null,
-        "tree_sha256": "HEX"
-      },
-      "status": "Converging: 2 of 4 hosts at <first short>.",
-      "stop": null,
+      "state": "failed",
       "stopped": false,
       "sync": {
         "message": "",
@@ -272,9 +193,14 @@ fn status_shows_hosts_and_their_errors() {
         "status": "synced"
       },
       "target": "<first>",
+      "times": {
+        "converged": null,
+        "deployed": "TIME",
+        "seen": "TIME"
+      },
       "version": "<first>",
       "waiters": [],
-      "word": "failed"
+      "zxid": ZXID
     }
     "#);
 }
@@ -294,9 +220,10 @@ fn status_handles_empty_and_corrupt_clusters() {
       "ahead": null,
       "behind": null,
       "blockers": [],
+      "busy": null,
       "codes": [],
       "commit": null,
-      "condition": "pending",
+      "contested": [],
       "convergence": {
         "behind": [],
         "converged": 0,
@@ -311,8 +238,8 @@ fn status_handles_empty_and_corrupt_clusters() {
       "daemon": "none",
       "denied": [],
       "drift": null,
-      "failed_deploy": null,
       "files": null,
+      "git_stale_since": null,
       "health": {
         "message": "no commit is deployed",
         "reason": "never-synced",
@@ -322,7 +249,8 @@ fn status_handles_empty_and_corrupt_clusters() {
       "holder": null,
       "holds": [],
       "hosts": [],
-      "lock": [],
+      "is_leader": null,
+      "leader": null,
       "missing": [],
       "next_steps": [
         {
@@ -342,17 +270,15 @@ fn status_handles_empty_and_corrupt_clusters() {
         "drift": null,
         "git": null
       },
+      "observed_at": "TIME",
       "orphans": null,
       "outcome": "ok",
-      "paused": false,
       "pauses": [],
       "problems": [],
       "rollout": null,
-      "schema": 2,
+      "schema": 3,
       "sentence": "Never synced: /hosts does not exist.",
-      "state": null,
-      "status": "Never synced: /hosts does not exist.",
-      "stop": null,
+      "state": "pending",
       "stopped": false,
       "sync": {
         "message": "no commit is deployed",
@@ -360,9 +286,14 @@ fn status_handles_empty_and_corrupt_clusters() {
         "status": "out-of-sync"
       },
       "target": null,
+      "times": {
+        "converged": null,
+        "deployed": null,
+        "seen": null
+      },
       "version": "initial",
       "waiters": [],
-      "word": "pending"
+      "zxid": null
     }
     "#);
     fixture.session().create("/hosts", b"raw");

@@ -86,7 +86,7 @@ fn unreadable_managed_znode_is_not_reported_as_in_sync() {
 fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);
-    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first sync", || state(&address)["state"] == "ok");
     for path in ["/tokens", "/app/private"] {
         create_unreadable(fixture.session(), path, CreateMode::Persistent);
     }
@@ -113,7 +113,7 @@ fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
 fn unreadable_lock_or_state_is_reported_as_unknown() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);
-    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first sync", || state(&address)["state"] == "ok");
     wait(fixture.session().client().set_acl(LOCK, &theirs(), -1)).unwrap();
     let said = fixture.treekeeper.stdout(&["status"]);
     assert!(
@@ -135,7 +135,7 @@ fn daemon_detects_a_new_unreadable_znode_without_a_rescan() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", GOOD)]);
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
-    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first sync", || state(&address)["state"] == "ok");
     create_unreadable(fixture.session(), "/a/b/hidden", CreateMode::Persistent);
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
     assert!(state(&address)["problems"].to_string().contains("/a/b/hidden"));

@@ -268,7 +268,7 @@ fn no_commit_passes_while_the_roster_is_unreadable() {
 fn daemon_reports_an_unreadable_host_as_unknown_until_access_is_restored() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
-    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first sync", || state(&address)["state"] == "ok");
     register(fixture.session(), "web-1");
     fixture.session().create("/treekeeper/pauses", b"damaged");
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
@@ -280,7 +280,7 @@ fn daemon_reports_an_unreadable_host_as_unknown_until_access_is_restored() {
         assert_eq!(state(&address)["state"], "unknown");
     }
     crate::command_line::program::json::check(
-        "serve-status",
+        "status",
         &get(&address, "/api/v1/status").1,
         "an unreadable host",
     );
@@ -301,7 +301,7 @@ fn daemon_reports_an_unreadable_host_as_unknown_until_access_is_restored() {
     for path in ["/treekeeper/pauses", "/hosts/web-1"] {
         reveal(fixture.session(), path);
     }
-    waiting::wait("the recovery", || state(&address)["state"] == "in-sync");
+    waiting::wait("the recovery", || state(&address)["state"] == "ok");
 }
 
 #[test]
@@ -310,7 +310,7 @@ fn a_daemon_deploys_nothing_while_the_pauses_are_unreadable() {
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture.session().create("/treekeeper/pauses", NO_PAUSES);
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
-    waiting::wait("the first poll", || state(&address)["state"] == "in-sync");
+    waiting::wait("the first poll", || state(&address)["state"] == "ok");
     let first = fixture.hosts_text();
     hide(fixture.session(), "/treekeeper/pauses");
     let second = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);

@@ -91,7 +91,7 @@ fn await_fault(address: &str, path: &str, fault: Fault) {
 #[track_caller]
 fn assert_names(printed: &str, path: &str) {
     assert!(printed.contains(path), "{printed}");
-    for word in ["healthy", "in-sync", "unreachable", "no version"] {
+    for word in ["healthy", "state     ok", "unreachable", "no version"] {
         assert!(!printed.contains(word), "{word}: {printed}");
     }
 }

@@ -90,18 +90,12 @@ fn plan_diff_status_and_dry_run_report_the_same_drift() {
     assert_eq!(diff, plain(fixture.printed(&["sync", "--dry-run", "--repair"])));
     let status: Value =
         serde_json::from_str(&fixture.treekeeper.stdout(&["status", "--json"])).expect("JSON");
-    assert_eq!(
-        status["drift"],
-        json!({"changed": 1, "missing": 1, "extra": 1, "created": 1, "deleted": 1})
-    );
+    assert_eq!(status["drift"], json!({"changed": 1, "missing": 1, "extra": 1}));
     fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
     assert_snapshot!(fixture.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
     let status: Value =
         serde_json::from_str(&fixture.treekeeper.stdout(&["status", "--json"])).expect("JSON");
-    assert_eq!(
-        status["drift"],
-        json!({"changed": 0, "missing": 0, "extra": 0, "created": 0, "deleted": 0})
-    );
+    assert_eq!(status["drift"], json!({"changed": 0, "missing": 0, "extra": 0}));
 }
 
 #[test]
@@ -337,18 +331,16 @@ fn manually_deleted_znode_is_classified_as_drift() {
 }
 
 #[test]
-fn status_lists_the_repair_of_drift_only_for_programs_and_with_verbose() {
+fn status_leads_to_the_diff_that_offers_the_repair() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     fixture.session().set("/a", br#"{"n":2}"#);
-    assert!(!fixture.run("status").stdout.contains("--repair"));
-    assert!(fixture.run("status -v").stdout.contains("--repair"));
 
-    let status: serde_json::Value = serde_json::from_str(&fixture.run("status --json").stdout).unwrap();
-    let repair = status["next_steps"].as_array().unwrap().last().unwrap();
-    let command = repair["command"].as_str().unwrap();
-    fixture
-        .run(command.strip_prefix("treekeeper ").unwrap())
-        .expect(0);
+    let status: Value = serde_json::from_str(&fixture.run("status --json").stdout).unwrap();
+    assert_eq!(status["next_steps"].as_array().unwrap().len(), 1);
+    assert_eq!(status["next_steps"][0]["command"], "treekeeper diff");
 
+    let hints = fixture.run("diff").stderr;
+    let repair = hints.split('`').find(|span| span.contains("--repair")).unwrap();
+    fixture.run(repair.strip_prefix("treekeeper ").unwrap()).expect(0);
     assert_eq!(fixture.session().json("/a")["n"], 1);
 }

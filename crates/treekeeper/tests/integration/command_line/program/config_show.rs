@@ -229,7 +229,7 @@ fn config_show_prints_the_source_of_each_value() {
     assert!(!text.contains("hunter2"), "{text}");
     let json: serde_json::Value =
         serde_json::from_str(&shown(&treekeeper, &["config", "show", "--json"])).unwrap();
-    assert_eq!(json["schema"], 2);
+    assert_eq!(json["schema"], 3);
     let row = |key: &str| {
         let rows = json["values"].as_array().unwrap();
         rows.iter().find(|row| row["key"] == key).unwrap().to_string()

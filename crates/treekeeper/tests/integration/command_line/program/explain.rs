@@ -145,7 +145,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
       "exit": 6,
       "meaning": "another client holds the cluster lock",
       "outcome": "ok",
-      "schema": 2
+      "schema": 3
     }
     "#);
 }
@@ -172,7 +172,7 @@ fn explain_json_matches_the_text_output() {
           "text": "/crm\n  threads = 3\n"
         }
       ],
-      "schema": 2,
+      "schema": 3,
       "text": "The root of the tree cannot have properties, so every property must belong to a node.",
       "title": "a property is outside any node"
     }
@@ -180,7 +180,7 @@ fn explain_json_matches_the_text_output() {
     let all: serde_json::Value = serde_json::from_str(&treekeeper.stdout(&["explain", "--json"])).unwrap();
     let lines = treekeeper.stdout(&["explain"]).lines().count();
     assert_eq!(all["entries"].as_array().map(Vec::len), Some(lines));
-    assert_eq!(all["schema"], 2);
+    assert_eq!(all["schema"], 3);
 }
 
 #[test]

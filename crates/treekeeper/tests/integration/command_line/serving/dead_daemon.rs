@@ -10,7 +10,7 @@ use crate::support::other_client::{self, OtherClient};
 use crate::support::requests::request;
 
 fn status(fixture: &Fixture) -> Value {
-    serde_json::from_str(&fixture.run("status --json --exit-code").expect(0).stdout).unwrap()
+    serde_json::from_str(&fixture.run("status --json").expect(0).stdout).unwrap()
 }
 
 /// Returns a synced cluster whose daemon has ended.
@@ -29,7 +29,11 @@ fn with_dead_daemon() -> Fixture {
 #[test]
 fn a_dead_daemon_is_reported_until_it_is_retired() {
     let fixture = with_dead_daemon();
-    assert_eq!(status(&fixture)["word"], "ok");
+    let dead = status(&fixture);
+    assert_eq!(dead["state"], "unknown");
+    assert_eq!(dead["next_steps"][0]["text"], "start the daemon");
+    fixture.run("status --exit-code").expect(8);
+    fixture.run("fleet --exit-code").expect(8);
     let screens = || {
         ["status", "fleet", "doctor"].map(|screen| {
             fixture
@@ -41,6 +45,9 @@ fn a_dead_daemon_is_reported_until_it_is_retired() {
 
     fixture.run("serve --retire").expect(0);
     assert_eq!(screens(), [false; 3]);
+    assert_eq!(status(&fixture)["state"], "ok");
+    fixture.run("status --exit-code").expect(0);
+    fixture.run("fleet --exit-code").expect(0);
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn pause_during_a_fetch_blocks_the_fetched_commit() {
         fixture.wait_until_idle();
 
         let status = state(&address);
-        assert_eq!(status["word"], "paused", "{status}");
+        assert_eq!(status["state"], "paused", "{status}");
         assert_ne!(status["commit"], later);
 
         fixture.run(resume).expect(0);

@@ -21,7 +21,7 @@ fn push_is_deployed_after_a_poll_or_a_webhook() {
     assert_eq!(polling.finish().0, 0);
 
     let (daemon, address) = fixture.serve(&["--poll", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
     let hook = |secret: &str| {
         let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {secret}");
@@ -43,14 +43,14 @@ fn daemon_in_manual_mode_plans_without_syncing() {
     wait("the plan", || state(&address)["state"] == "pending");
     assert_eq!(fixture.hosts_text(), "");
     fixture.treekeeper.run(&["sync"]).expect(0);
-    wait("the sync of another", || state(&address)["state"] == "in-sync");
+    wait("the sync of another", || state(&address)["state"] == "ok");
 }
 
 #[test]
 fn drift_is_reported_but_not_healed_by_default() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", "1s"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().set("/app", br#"{"n":99}"#);
     assert_snapshot!(daemon.line_with("drifted"), @"warning: the tree has drifted: 1 changed, 0 missing, 0 extra");
     wait("the report", || state(&address)["state"] == "drifted");
@@ -66,7 +66,7 @@ fn drift_is_reported_but_not_healed_by_default() {
 fn drift_is_detected_by_a_watch_and_healed() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().set("/app", br#"{"n":99}"#);
     wait("the heal", || fixture.session().text("/app") == r#"{"n":1}"#);
     let healed = daemon.line_with("Healed");
@@ -95,7 +95,7 @@ fn drift_is_detected_after_a_reconnect() {
     let through = relay.connect(fixture.connect());
     let rarely = ["--poll", RARELY, "--rescan", RARELY, "--zookeeper", &through];
     let (_daemon, address) = fixture.serve(&rarely);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     for pair in connections.lock().expect("no panic").drain(..) {
         pair.close();
     }
@@ -103,7 +103,7 @@ fn drift_is_detected_after_a_reconnect() {
         !connections.lock().expect("no panic").is_empty()
     });
     // The first change may be seen by the look that follows a broken connection; the others only by watches.
-    for (data, expected) in [(99, "drifted"), (1, "in-sync"), (98, "drifted"), (1, "in-sync")] {
+    for (data, expected) in [(99, "drifted"), (1, "ok"), (98, "drifted"), (1, "ok")] {
         fixture
             .session()
             .set("/app", format!("{{\"n\":{data}}}").as_bytes());
@@ -116,12 +116,12 @@ fn drift_is_detected_after_a_reconnect() {
 fn host_convergence_triggers_a_blocked_sync() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().create("/hosts/one", br#"{"version":"older"}"#);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
     assert_eq!(request(&address, &head, "{}").0, 202);
-    wait("the refusal", || state(&address)["state"] == "blocked");
+    wait("the refusal", || state(&address)["sync"]["reason"] == "blocked");
     fixture
         .session()
         .set("/hosts/one", fixture.hosts_text().as_bytes());
@@ -134,7 +134,7 @@ fn logs_and_api_responses_contain_no_secrets() {
     let tree = |value: &str| format!("/app\n  password = 'canary-{value}'\n");
     fixture.repository.commit(&[("app.zk", &tree("one"))]);
     let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s", "--verbose"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().set("/app", br#"{"password":"canary-two"}"#);
     wait("the report", || state(&address)["state"] == "drifted");
     let answers = [
@@ -168,7 +168,7 @@ fn daemon_is_live_but_not_ready_while_zookeeper_is_unreachable() {
         get(&address, "/readyz").1.contains("127.0.0.1:1")
     });
     assert_eq!(get(&address, "/readyz").0, 503);
-    assert_eq!(state(&address)["state"], "unknown");
+    assert_eq!(state(&address)["state"], "unreachable");
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn unauthenticated_requests_reach_only_public_routes() {
       "reasons": [
         "a token is required"
       ],
-      "schema": 2,
+      "schema": 3,
       "warnings": []
     }
     "#);

@@ -15,7 +15,7 @@ fn push(fixture: &Fixture, n: usize) -> String {
 fn daemon_in_report_mode_keeps_drift_during_sync() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
-    wait("the first sync", || state(&address)["state"] == "in-sync");
+    wait("the first sync", || state(&address)["state"] == "ok");
     fixture.session().create("/app/theirs", b"only copy");
     let commit = push(&fixture, 2);
     wait("the sync", || state(&address)["commit"] == commit);
@@ -28,7 +28,7 @@ fn daemon_in_report_mode_keeps_drift_during_sync() {
 fn healing_creates_a_backup_and_restored_znodes_are_kept() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
-    wait("the first sync", || state(&address)["state"] == "in-sync");
+    wait("the first sync", || state(&address)["state"] == "ok");
     fixture.session().create("/app/theirs", b"only copy");
     wait("the heal", || !fixture.session().exists("/app/theirs"));
     assert!(fixture.treekeeper.stdout(&["history"]).contains("heal"));
@@ -105,7 +105,7 @@ fn self_healing_skips_application_owned_znodes() {
         .repository
         .commit(&[("app.zk", "/app\n  /a\n"), ("treekeeper.toml", settings)]);
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
-    wait("the first sync", || state(&address)["state"] == "in-sync");
+    wait("the first sync", || state(&address)["state"] == "ok");
     for path in ["/app/a/state", "/app/a/state/below", "/app/a/stray"] {
         fixture.session().create(path, b"theirs");
     }
@@ -157,7 +157,7 @@ fn undefined_znode_becomes_drift_when_its_last_ephemeral_child_is_deleted() {
     session.create_ephemeral("/app/members/one", b"");
     let (_daemon, address) = fixture.serve_on_webhooks(&[]);
     fixture.wait_until_idle();
-    assert_eq!(state(&address)["state"], "in-sync");
+    assert_eq!(state(&address)["state"], "ok");
 
     session.delete("/app/members/one");
 

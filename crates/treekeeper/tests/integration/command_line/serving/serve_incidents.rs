@@ -36,10 +36,10 @@ fn disconnected_replica_reports_neither_in_sync_nor_leadership() {
     });
     let (_daemon, address) =
         fixture.serve(&["--poll", RARELY, "--zookeeper", &relay.connect(fixture.connect())]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     is_cut.store(true, Ordering::Relaxed);
     relay.cut();
-    wait("the loss", || state(&address)["state"] == "unknown");
+    wait("the loss", || state(&address)["state"] == "unreachable");
     assert_eq!(get(&address, "/readyz").0, 503);
     assert!(get(&address, "/metrics").1.contains("treekeeper_leader 0"));
     let server = format!("http://{address}");
@@ -66,7 +66,7 @@ run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
         .configuration(hook)
         .build();
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.repository.commit(&[("app.zk", "/app\n  n = 1\n/new\n")]);
     wait("the command", || {
         fixture.treekeeper.home().join("synced").exists()
@@ -156,7 +156,7 @@ fn drift_is_healed_when_its_pause_ends() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     let run = |line: &str| fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
     let is_edited = |path| fixture.session().get(path) == b"edited";
     run("pause --heal /app/a --until 1h");
@@ -176,7 +176,7 @@ fn blocked_heal_is_retried_when_the_stop_or_the_lock_ends() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     let edit = |path, blocker: &str| {
         fixture.session().set(path, b"edited");
         wait("the refusal", || {
@@ -195,7 +195,7 @@ fn blocked_heal_is_retried_when_the_stop_or_the_lock_ends() {
     let candidate = fixture
         .session()
         .create_candidate("/ZktoolsLocks/,hosts/other-lock--", b"0");
-    wait("the end of the drift", || state(&address)["state"] == "in-sync");
+    wait("the end of the drift", || state(&address)["state"] == "ok");
     edit("/app/b", "");
     fixture.session().delete(&candidate);
     wait("the heal after the lock", || is_healed("/app/b"));
@@ -209,7 +209,7 @@ fn self_healing_continues_past_a_refusal_and_skips_contested_znodes() {
         .configuration("[delete]\nznodes_max = 1\n")
         .build();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--drift", "heal"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.treekeeper.stdout(&["pause", "--heal", "--until", "1h"]);
     fixture.session().create("/app/job", b"");
     fixture.session().create("/app/other-job", b"");

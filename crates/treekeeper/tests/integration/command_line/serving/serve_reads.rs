@@ -98,7 +98,7 @@ fn znode_endpoint_masks_secrets() {
     for changing in ["ctime", "mtime", "czxid", "mzxid"] {
         znode[changing] = 0.into();
     }
-    assert_snapshot!(znode, @r#"{"acl":["world:anyone:cdrwa"],"bytes":31,"children":0,"codes":[],"ctime":0,"czxid":0,"mtime":0,"mzxid":0,"outcome":"ok","path":"/app","properties":{"n":1,"password":"•••"},"schema":2,"session":null,"version":0}"#);
+    assert_snapshot!(znode, @r#"{"acl":["world:anyone:cdrwa"],"bytes":31,"children":0,"codes":[],"ctime":0,"czxid":0,"mtime":0,"mzxid":0,"outcome":"ok","path":"/app","properties":{"n":1,"password":"•••"},"schema":3,"session":null,"version":0}"#);
     fixture
         .session()
         .create("/app/raw", b"\xff\x00\x1b[2J\xe2\x80\xae");
@@ -165,7 +165,7 @@ fn invalid_api_queries_return_an_error_reason() {
     plan?back_to=none: 404 "none is not a branch, tag or commit of the repository"
     nothing: 404 "not found"
     "#);
-    check("serve-status", &get(&address, "/api/v1/status").1, "status");
+    check("status", &get(&address, "/api/v1/status").1, "status");
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn status_reports_stops_and_drift_while_git_hangs() {
         .treekeeper
         .with_environment("PATH", &fixture.repository.path_with_git(&script));
     let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     let observed = state(&address)["observed"].clone();
     assert!(
         ["cluster", "drift", "git"]
@@ -74,7 +74,7 @@ fn unreadable_commit_is_blocked_with_a_single_notification() {
         )
     }).build();
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     let bad = fixture
         .repository
         .commit(&[("app.zk", "/app\n"), ("treekeeper.toml", "nonsense = 1\n")]);
@@ -141,7 +141,7 @@ fn drift_is_detected_in_a_root_defined_only_by_an_overlay() {
         .repository
         .commit(&[("app.zk", "/app\n"), ("site.zkx", "/site\n  n = 1\n")]);
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().set("/site", br#"{"n":7}"#);
     wait("the drift", || state(&address)["state"] == "drifted");
 }
@@ -160,7 +160,7 @@ fn plan_and_drift_remain_available_while_a_fetch_hangs() {
         .treekeeper
         .with_environment("PATH", &fixture.repository.path_with_git(&script));
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
-    wait("the first look", || state(&address)["state"] == "in-sync");
+    wait("the first look", || state(&address)["state"] == "ok");
     std::fs::write(&hang, "").expect("a file");
     fixture.repository.commit(&[("new.zk", "/new\n")]);
     wait("the fetch to hang", || hangs.exists());
@@ -180,4 +180,63 @@ fn plan_and_drift_remain_available_while_a_fetch_hangs() {
     );
     assert!(hang.exists());
     std::fs::remove_file(&hang).expect("it is there");
+}
+
+/// Reads a status as a script would, wherever it comes from.
+fn read_by_script(fixture: &Fixture, options: &str) -> String {
+    let output = fixture.run(format!("status --json --exit-code {options}").trim_end());
+    crate::command_line::program::json::check("status", &output.stdout, options);
+    let status: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
+    format!(
+        "exit {}, schema {}, {}: {}, sync {}, health {}, {} changed, hold {}, orphans {}",
+        output.status,
+        status["schema"],
+        status["outcome"],
+        status["state"],
+        status["sync"]["status"],
+        status["health"]["status"],
+        status["drift"]["changed"],
+        status["holds"][0]["kind"],
+        status["orphans"],
+    )
+    .replace('"', "")
+}
+
+#[test]
+fn one_script_reads_the_status_with_and_without_a_daemon() {
+    let mut fixture = Fixture::for_daemon();
+    fixture.start_daemon(&["--poll", "1s"]);
+    let server = format!("--server http://{}", fixture.address());
+    let expect = |expected: &str| {
+        wait(expected, || read_by_script(&fixture, &server) == expected);
+        assert_eq!(read_by_script(&fixture, ""), expected);
+    };
+
+    expect("exit 0, schema 3, ok: ok, sync synced, health healthy, 0 changed, hold null, orphans []");
+    fixture.session().set("/app", b"{\"n\":99}");
+    expect(
+        "exit 2, schema 3, ok: drifted, sync out-of-sync, health healthy, 1 changed, hold null, orphans []",
+    );
+    fixture.run("stop").expect(0);
+    wait("the stop", || state(fixture.address())["state"] == "stopped");
+    for options in ["", &server] {
+        let read = read_by_script(&fixture, options);
+        assert!(
+            read.starts_with("exit 5, schema 3, ok: stopped") && read.contains("hold stop"),
+            "{read}"
+        );
+    }
+
+    fixture.treekeeper = fixture
+        .treekeeper
+        .with_environment("TREEKEEPER_LIMITS_CONNECT_TIMEOUT", "300ms");
+    let closed = std::net::TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let unreachable = read_by_script(&fixture, &format!("--zookeeper {closed}"));
+    assert!(
+        unreachable.starts_with("exit 8, schema 3, failed: unreachable"),
+        "{unreachable}"
+    );
 }

@@ -130,9 +130,7 @@ fn push_to_another_branch_does_not_trigger_a_fetch() {
             "\ntreekeeper_reconcile_total{{outcome=\"succeeded\"}} {count}\n"
         ))
     };
-    wait("the first look", || {
-        state(&address)["state"] == "in-sync" && looks(1)
-    });
+    wait("the first look", || state(&address)["state"] == "ok" && looks(1));
     let token = [format!("X-Gitlab-Token: {SECRET}")];
     let other = GITLAB.replace("refs/heads/main", "refs/heads/next");
     let answer = (202, "ignored: another branch\n".to_owned());

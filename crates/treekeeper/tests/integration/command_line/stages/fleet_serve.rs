@@ -36,7 +36,7 @@ fn push_triggers_one_fetch_and_an_unreachable_cluster_causes_no_delay() {
         json(&address, "/api/v1/fleet")["stages"][0]["clusters"][0]["state"] == "unreachable"
     });
     wait("the status", || {
-        json(&address, "/api/v1/clusters/b/status")["state"] == "in-sync"
+        json(&address, "/api/v1/clusters/b/status")["state"] == "ok"
     });
 
     let metrics = get(&address, "/metrics").1;

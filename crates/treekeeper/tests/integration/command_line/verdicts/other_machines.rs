@@ -18,7 +18,7 @@ fn after_failure(on_failure: &str) -> (Fixture, String) {
 
 fn word(machine: &Treekeeper) -> Value {
     let status: Value = serde_json::from_str(&machine.stdout(&["status", "--fetch", "--json"])).unwrap();
-    status["word"].clone()
+    status["state"].clone()
 }
 
 #[test]

@@ -134,14 +134,17 @@ impl DaemonClient {
         self.read(&with_query(name, parameters)).await
     }
 
-    /// Submits an action, and returns the response that identifies it, even if the action was refused.
+    /// Submits an action, and returns its audit entry, even if the action was refused.
     ///
     /// # Errors
     /// Fails if the daemon rejects the request or does not respond. Without a response, it is unknown whether the
     /// action ran.
-    pub async fn submit(&self, request: &ActionRequest) -> Result<Value, Problem> {
+    pub async fn submit(&self, request: &ActionRequest) -> Result<AuditEntry, Problem> {
         let body = Bytes::from(request.body().to_string());
-        self.send(Method::POST, request.action.kind().name(), body).await
+        let answer = self
+            .send(Method::POST, request.action.kind().name(), body)
+            .await?;
+        AuditEntry::deserialize(&answer["action"]).map_err(|error| self.unexpected_response(error))
     }
 
     /// Waits for the outcome of an action, also while the leader changes or the daemon is unreachable for a while.

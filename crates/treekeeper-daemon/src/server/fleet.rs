@@ -215,7 +215,6 @@ impl RequestContext {
         };
         let unreceived = async { self.fleet.unreceived(request.as_ref()?, &facts).await };
         let (mut plan, unreceived) = tokio::join!(self.fleet.plan(is_wanted, &preview), unreceived);
-        plan.options.clone_from(&planned.options);
         plan.unreceived = unreceived;
 
         // The preview of an approval or a promotion also tells whether it would be refused.

@@ -3,8 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use serde::Deserialize;
-use serde_json::Value;
 use treekeeper_app::Problem;
 use treekeeper_app::config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_app::http::Authorities;
@@ -174,23 +172,10 @@ impl Daemon {
     /// # Errors
     /// See [`Daemon::submit`].
     pub fn run(&self, action: Action, reason: Option<String>, until: WaitUntil) -> Result<Exit, Problem> {
-        let is_queued = action.takes_lock();
-        let described = action.to_string();
-        match self.submit(action, reason, until)? {
-            Ok(entry) => self.print_action(&entry),
-            Err(_) if until == WaitUntil::Finished && is_queued => Err(too_old()),
-            Err(answer) if self.is_json => print_json(&answer).map(|()| Exit::Done),
-            Err(_) => {
-                if !self.is_quiet {
-                    say::line(&Line::Text(format!("Accepted: {described}.")));
-                }
-                Ok(Exit::Done)
-            }
-        }
+        self.print_action(&self.submit(action, reason, until)?)
     }
 
-    /// Submits an action, and returns its audit entry. A 0.2.0 daemon reports no outcome, so its raw response is
-    /// returned as the inner `Err`.
+    /// Submits an action, and returns its audit entry.
     ///
     /// # Errors
     /// No answer, a refused request, an unknown outcome.
@@ -199,21 +184,20 @@ impl Daemon {
         action: Action,
         reason: Option<String>,
         until: WaitUntil,
-    ) -> Result<Result<AuditEntry, Value>, Problem> {
-        let answer = until_interrupted(self.remote.submit(&ActionRequest {
+    ) -> Result<AuditEntry, Problem> {
+        let entry = until_interrupted(self.remote.submit(&ActionRequest {
             action,
             by: String::new(),
             reason: reason.as_deref().map(treekeeper_model::Reason::new),
         }))?;
-        match AuditEntry::deserialize(&answer["action"]) {
-            Ok(entry) if entry.is_pending() && until == WaitUntil::Finished => block_on(async |cancel| {
-                let ended = cancel.run_until_cancelled(self.remote.outcome(&entry.id)).await;
-                ended
-                    .unwrap_or_else(|| Err(unknown_outcome(&entry.id, "interrupted while waiting")))
-                    .map(Ok)
-            }),
-            entry => Ok(entry.map_err(|_| answer)),
+        if !entry.is_pending() || until == WaitUntil::Accepted {
+            return Ok(entry);
         }
+
+        block_on(async |cancel| {
+            let ended = cancel.run_until_cancelled(self.remote.outcome(&entry.id)).await;
+            ended.unwrap_or_else(|| Err(unknown_outcome(&entry.id, "interrupted while waiting")))
+        })
     }
 
     /// Prints the daemon's recent activity.
@@ -289,12 +273,6 @@ fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Re
             .await
             .unwrap_or_else(|| Err(interrupted()))
     })
-}
-
-/// Returns the error for an action that a 0.2.0 daemon has queued, and whose outcome it cannot report.
-pub fn too_old() -> Problem {
-    Problem::unknown("the action was queued, but this daemon is too old to report its outcome")
-        .with_hint("upgrade the daemon, or pass --no-wait; `treekeeper activity` shows the daemon's activity")
 }
 
 fn interrupted() -> Problem {

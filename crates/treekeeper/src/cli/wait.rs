@@ -21,7 +21,7 @@ use super::global::Global;
 use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
 use super::say;
-use super::server::{Daemon, ServerArgs, WaitUntil, too_old};
+use super::server::{Daemon, ServerArgs, WaitUntil};
 
 /// The default timeout with `--server`, where the health period is not known in advance.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -77,10 +77,7 @@ impl WaitArgs {
         if !self.is_requested() {
             return daemon.run(action, reason, WaitUntil::Finished);
         }
-        // The inner error means a 0.2.0 daemon, which queues the sync but cannot report its outcome.
-        let entry = daemon
-            .submit(action, reason, WaitUntil::Finished)?
-            .map_err(|_| too_old())?;
+        let entry = daemon.submit(action, reason, WaitUntil::Finished)?;
         daemon.print_action(&self.after_action(entry, &daemon)?)
     }
 

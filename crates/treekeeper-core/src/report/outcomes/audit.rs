@@ -59,7 +59,7 @@ pub struct Message {
 }
 
 /// The audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct AuditReport {
     /// Newest first, without their messages.
     pub entries: Vec<AuditEntry>,

@@ -21,9 +21,6 @@ const NAMES_MAX: usize = 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FleetPlan {
     pub groups: Vec<PlanGroup>,
-    /// The request's `options`, by which a client knows that the daemon has understood them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub options: Option<String>,
     /// Why the commit cannot be approved or promoted, if the request has asked that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,

@@ -267,27 +267,16 @@ fn plan_fleet(
         revision,
         ..preview.clone()
     };
-    let mut plan: FleetPlan = match options.server.daemon(global)? {
+    let plan: FleetPlan = match options.server.daemon(global)? {
         Some(daemon) => {
             let encoded = serde_json::to_string(preview).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-            let plan: FleetPlan = daemon.report("fleet/plan", &[("options", &encoded)])?;
-
-            // A daemon echoes the options that it has used; an older one ignores them silently.
-            if plan.options.is_none()
-                && (preview.revision.is_some() || preview.overrides != Overrides::default())
-            {
-                return Err(Problem::error("this daemon is too old to support these options")
-                    .with_hint("upgrade the daemon"));
-            }
-            plan
+            daemon.report("fleet/plan", &[("options", &encoded)])?
         }
         None => {
             let settings = global.fleet()?;
             block_on(async |cancel| fleet::plan(&settings, None, preview, None, &cancel).await)?
         }
     };
-    // The echoed options are not part of the output.
-    plan.options = None;
 
     match view.format {
         Format::Json => print_ok(&plan)?,

@@ -62,7 +62,7 @@ pub struct RestoreBody {
     /// How long to wait for the lock, at most an hour.
     pub lock_wait_ms: Option<u64>,
     /// Whether to overwrite the current data without backing it up.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub no_backup: bool,
 }
 
@@ -88,7 +88,7 @@ pub struct ResumeBody {
     #[serde(default)]
     pub force: bool,
     /// Only end a pause of the hosts, and never lift a stop. Without `version`, that needs only the operator role.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub pause_only: bool,
 }
 

@@ -6,7 +6,6 @@ mod bodies;
 mod overrides;
 mod path_text;
 mod pause_end;
-mod queued;
 mod step;
 
 use std::fmt;
@@ -123,7 +122,7 @@ actions! {
 /// An action, who requests it, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActionRequest {
-    #[serde(flatten, with = "queued")]
+    #[serde(flatten)]
     pub action: Action,
     /// The actor, or the name of a token.
     pub by: String,
@@ -181,14 +180,13 @@ impl ActionKind {
 }
 
 impl ActionRequest {
-    /// Returns the request body for the API, without defaults: an earlier release refuses fields that it does not know.
+    /// Returns the request body for the API, whose route names the action.
     pub fn body(&self) -> Value {
         let mut body =
             serde_json::to_value(&self.action).unwrap_or_else(|_| unreachable!("it is plain JSON"));
         body["reason"] = self.reason.as_deref().into();
-        let is_default = |value: &Value| value.is_null() || *value == false || *value == json!([]);
         if let Some(fields) = body.as_object_mut() {
-            fields.retain(|name, value| name != "order" && !is_default(value));
+            fields.remove("order");
         }
         body
     }
@@ -365,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn action_body_is_parsed_strictly_and_serialized_without_defaults() {
+    fn action_body_is_parsed_strictly_and_survives_a_round_trip() {
         let parse = |kind: ActionKind, body: &Value| kind.parse(body.as_object().unwrap().clone(), "jim");
         for (kind, body) in [
             (ActionKind::Stop, json!({"reason": "why"})),
@@ -375,7 +373,11 @@ mod tests {
                 json!({"what": "heal", "path": "/a", "until": "2026-01-02T03:04:05Z"}),
             ),
         ] {
-            assert_eq!(parse(kind, &body).unwrap().body(), body);
+            let request = parse(kind, &body).unwrap();
+            assert_eq!(parse(kind, &request.body()).unwrap(), request);
+            for (name, value) in body.as_object().unwrap() {
+                assert_eq!(request.body()[name], *value);
+            }
         }
         for (kind, body) in [
             (ActionKind::Stop, json!({"order": "resume"})),

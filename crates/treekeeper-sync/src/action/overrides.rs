@@ -22,20 +22,15 @@ pub struct Overrides {
     pub take_over: Vec<ZnodePath>,
     pub allow_rewind: bool,
     pub adopt: bool,
-    // A leader of an earlier release refuses a field that it does not know.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remove_configset: Vec<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allow_reindex: Vec<String>,
     pub prune_roots: bool,
     pub repair: bool,
     pub on_drift: Option<OnDrift>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "path_text::list")]
+    #[serde(deserialize_with = "path_text::list")]
     #[schemars(with = "Vec<String>")]
     pub overwrite: Vec<ZnodePath>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drop_reload: bool,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub outside_stages: bool,
     pub lock_wait_ms: Option<u64>,
 }

@@ -4,6 +4,7 @@
 //! finds the action's id in the state if the action has written anything. An action therefore never writes twice.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use crate::action::ActionRequest;
 
@@ -19,15 +20,17 @@ pub const POLL: &str = "look";
 /// The name of the request to abort the running operation. The name is enough, so the leader can abort without a read.
 pub const ABORT: &str = "abort";
 /// The prefix of an action's znode name. The action's id follows it.
-const ORDER: &str = "order-";
+///
+/// It must never be `order-` again: a leader of 0.10.0 would run such an action without its reviewed commit.
+const ACTION: &str = "action-";
 
 /// A request that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// The branch may have moved.
     Poll,
-    /// Abort the operation that was running at the time. A replica of version 0.2.0 sends no id.
-    Abort(Option<Identified>),
+    /// Abort the operation that was running at the time.
+    Abort(Identified),
     /// An operator's action, and its id.
     Action(String, Box<ActionRequest>),
     /// An action that no leader picked up in time.
@@ -46,49 +49,102 @@ pub struct Identified {
 
 /// Returns the name of an action's znode.
 pub fn action_name(id: &str) -> String {
-    format!("{ORDER}{id}")
+    format!("{ACTION}{id}")
 }
 
 impl Request {
     /// Parses the request in a znode. Both times are creation times by the server's clock: of the znode, and of the
     /// leader's candidate.
     pub fn of(name: &str, data: &[u8], created_ms: i64, leading_since_ms: i64) -> Request {
-        match (name, name.strip_prefix(ORDER)) {
-            (POLL, _) => Request::Poll,
-            (ABORT, _) => Request::Abort(serde_json::from_slice(data).ok()),
-            (_, None) => Request::Unknown,
-            (_, Some(id)) => match serde_json::from_slice(data) {
-                Err(_) => Request::Unknown,
-                Ok(order) if created_ms < leading_since_ms.saturating_sub(AGE_MAX_MS) => {
-                    Request::Expired(id.to_owned(), Box::new(order))
-                }
-                Ok(order) => Request::Action(id.to_owned(), Box::new(order)),
-            },
+        if name == POLL {
+            return Request::Poll;
         }
+        let Some(stored) = Identified::parse(data) else {
+            return Request::Unknown;
+        };
+
+        if name == ABORT {
+            Request::Abort(stored)
+        } else if name != action_name(&stored.id) {
+            Request::Unknown
+        } else if created_ms < leading_since_ms.saturating_sub(AGE_MAX_MS) {
+            Request::Expired(stored.id, stored.request)
+        } else {
+            Request::Action(stored.id, stored.request)
+        }
+    }
+}
+
+impl Identified {
+    /// Parses a request's data; `None` if they are damaged, or have an unknown field, which might restrict the action.
+    fn parse(data: &[u8]) -> Option<Identified> {
+        let fields: Map<String, Value> = serde_json::from_slice(data).ok()?;
+        let stored: Identified = serde_json::from_slice(data).ok()?;
+        let known = serde_json::to_value(&stored).ok()?;
+        fields
+            .keys()
+            .all(|name| known.get(name).is_some())
+            .then_some(stored)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
-    use crate::action::Action;
+    use crate::action::ActionKind;
+
+    fn stored(kind: ActionKind, body: &Value) -> Identified {
+        Identified {
+            id: "7".to_owned(),
+            request: Box::new(kind.parse(body.as_object().unwrap().clone(), "jim").unwrap()),
+        }
+    }
+
+    fn read(name: &str, data: &impl Serialize, created_ms: i64) -> Request {
+        Request::of(name, &serde_json::to_vec(data).unwrap(), created_ms, AGE_MAX_MS)
+    }
 
     #[test]
     fn requests_are_parsed_by_znode_name_and_old_actions_expire() {
-        let order = ActionRequest {
-            action: Action::Unpin,
-            by: "jim".to_owned(),
-            reason: None,
-        };
-        let data = serde_json::to_vec(&order).unwrap();
-        let name = action_name("7");
-        let of = |name: &str, data: &[u8], created| Request::of(name, data, created, AGE_MAX_MS);
-        assert_eq!(of(POLL, b"", 0), Request::Poll);
-        assert_eq!(of(ABORT, b"", 0), Request::Abort(None));
-        let boxed = || Box::new(order.clone());
-        assert_eq!(of(&name, &data, 0), Request::Action("7".to_owned(), boxed()));
-        assert_eq!(of(&name, &data, -1), Request::Expired("7".to_owned(), boxed()));
-        assert_eq!(of(&name, b"?", 0), Request::Unknown);
-        assert_eq!(of("something", &data, 0), Request::Unknown);
+        let abort = stored(ActionKind::Abort, &json!({}));
+        assert_eq!(Request::of(POLL, b"", 0, 0), Request::Poll);
+        assert_eq!(read(ABORT, &abort, 0), Request::Abort(abort.clone()));
+        assert_eq!(read(ABORT, &"?", 0), Request::Unknown);
+
+        let sync = stored(ActionKind::Sync, &json!({}));
+        let expired = Request::Expired("7".to_owned(), sync.request.clone());
+        assert_eq!(read("action-7", &sync, -1), expired);
+        assert_eq!(read("action-7", &"?", 0), Request::Unknown);
+        assert_eq!(read("order-7", &sync, 0), Request::Unknown);
+    }
+
+    #[test]
+    fn queued_action_keeps_its_options_and_is_not_run_with_an_unknown_one() {
+        let commit = "0defaced0defaced0defaced0defaced0defaced";
+        for (kind, body) in [
+            (
+                ActionKind::Sync,
+                json!({"revision": "v1", "commit": commit, "allow_delete": 3, "take_over": ["/a"], "overwrite": ["/b"]}),
+            ),
+            (
+                ActionKind::Rollback,
+                json!({"target": "1", "commit": commit, "force": true}),
+            ),
+            (ActionKind::Heal, json!({"commit": commit, "path": "/a"})),
+            (
+                ActionKind::Restore,
+                json!({"number": 7, "paths": ["/a"], "reason": "why"}),
+            ),
+        ] {
+            let action = stored(kind, &body);
+            let expected = Request::Action("7".to_owned(), action.request.clone());
+            assert_eq!(read("action-7", &action, 0), expected);
+
+            let mut later = json!(action);
+            later["only_if"] = true.into();
+            assert_eq!(read("action-7", &later, 0), Request::Unknown);
+        }
     }
 }

@@ -162,7 +162,7 @@ impl<P: Process> Daemon<P> {
                 }
                 // The ZooKeeper watch on the queue has already aborted the operation, so only the result is
                 // recorded.
-                Request::Abort(Some(abort)) => {
+                Request::Abort(abort) => {
                     self.conclude(
                         session,
                         &queued(abort.id, abort.request),
@@ -170,9 +170,8 @@ impl<P: Process> Daemon<P> {
                     )
                     .await;
                 }
-                // An abort from release 0.2.0 and an invalid request have no id to answer, so they are only
-                // deleted.
-                Request::Abort(None) | Request::Unknown => {}
+                // An invalid request has no id to answer, so it is only deleted.
+                Request::Unknown => {}
             }
             session.delete(&path).await?;
         }

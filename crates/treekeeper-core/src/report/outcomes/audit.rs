@@ -149,8 +149,8 @@ impl AuditEntry {
 
     /// Marks an action that left the queue without a recorded outcome.
     pub fn lost(self) -> AuditEntry {
-        let text = "the action has no recorded outcome: the process that ran it was killed, is treekeeper \
-                    0.2.0, or could not write the audit log";
+        let text = "the action has no recorded outcome: the process that ran it was killed, runs another \
+                    release, or could not write the audit log";
         let lines = vec![
             Line::Problem {
                 word: Word::Error,

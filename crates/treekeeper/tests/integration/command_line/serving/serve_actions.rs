@@ -209,10 +209,10 @@ fn queued_action_survives_failover_but_not_a_later_stop() {
     });
     let state = |id: &str| ada.json(&format!("audit {id}"), 0)["action"]["state"].clone();
     assert_eq!(state(&forced), "pending");
-    // A leader of 0.2.0 deletes a request and records nothing.
+    // A leader of another release deletes a request and records nothing.
     fixture
         .session()
-        .delete(&format!("/treekeeper/requests/order-{dropped}"));
+        .delete(&format!("/treekeeper/requests/action-{dropped}"));
     wait("the loss", || state(&dropped) == "unknown");
     ada.run("stop --reason later", 0);
     fixture.session().delete("/treekeeper/leader/0-0000000000");

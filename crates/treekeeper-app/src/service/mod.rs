@@ -149,6 +149,11 @@ impl ClusterService {
         }
     }
 
+    /// Returns the cluster's name in `[clusters]`, if it is part of a fleet.
+    pub fn section(&self) -> Option<&str> {
+        Some(&self.gates.as_ref()?.cluster)
+    }
+
     /// Returns the record of its stage that the cluster stores, if the gates of a stage apply.
     fn stage(&self) -> Option<StageRecord> {
         let gates = self.gates.as_ref()?;

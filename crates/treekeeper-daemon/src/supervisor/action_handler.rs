@@ -139,7 +139,7 @@ async fn take(
     // Only the leader takes the cluster lock or can abort its operation. `queue` returns an outcome at once
     // if there is nothing to queue.
     if request.action.takes_lock() || request.action == Action::Abort {
-        return Ok(queue(connection.session(), request, id)
+        return Ok(queue(connection.session(), request, id, service.section())
             .await?
             .map_or(ActionHandling::Queued, ActionHandling::Done));
     }

@@ -17,6 +17,7 @@ use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Ending;
+use treekeeper_sync::reconciler::election::RELEASE;
 
 use super::handle::Snapshot;
 use super::journal::{Journal, Note};
@@ -46,7 +47,7 @@ impl Process for ThisProcess {
     type Loan = CacheRequest;
 
     fn identity(&self, actor: &str) -> String {
-        format!("{{\"by\":\"{actor}\",\"pid\":{}}}", std::process::id())
+        serde_json::json!({ "by": actor, "pid": std::process::id(), "release": RELEASE }).to_string()
     }
 
     fn publish(&self, known: &StatusInputs, drifted: Option<&Arc<[ZnodePath]>>) {

@@ -173,7 +173,7 @@ pub(super) async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) ->
         by: "operator".to_owned(),
         reason: None,
     };
-    let queued = queue(connection.session(), &request, &service.runtime().new_id()).await;
+    let queued = queue(connection.session(), &request, &service.runtime().new_id(), None).await;
     connection.close().await;
     queued.ok().map(drop)
 }

@@ -170,6 +170,16 @@ impl Replica {
         self.created_at?.checked_add(elapsed).ok()
     }
 
+    /// Returns whether the leader is known to run another release.
+    pub async fn is_leader_of_another_release<C: Client>(client: &C) -> Result<bool, C::Error> {
+        let names = client.children(LEADER_PATH).await?;
+        let Some(first) = election::first(&names) else {
+            return Ok(false);
+        };
+        let leader = client.get(&format!("{LEADER_PATH}/{first}")).await?;
+        Ok(leader.is_some_and(|leader| !election::is_of_this_release(&leader.data)))
+    }
+
     /// Tells the leader that the branch may have moved.
     pub async fn forward<C: Client>(client: &C) -> Result<(), C::Error> {
         create_own(client, &format!("{REQUESTS_PATH}/{POLL}"), b"")

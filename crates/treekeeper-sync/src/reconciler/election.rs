@@ -3,16 +3,25 @@
 //! A candidate is ephemeral, so it disappears with the session of its replica. Leadership grants no rights: each
 //! transaction is still protected by the lock and its fence.
 
+use serde_json::Value;
+
 use super::Role;
 
 /// The parent of the candidates.
 pub const LEADER_PATH: &str = "/treekeeper/leader";
+/// This program's release, which a daemon writes into its candidate as `release`.
+pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 /// The number of digits in the server's sequence number.
 const DIGITS: usize = 10;
 
 /// Returns the name of a session's candidate, without the sequence number.
 pub fn candidate(session: i64) -> String {
     format!("{session:016x}-")
+}
+
+/// Returns whether a candidate's data name this release.
+pub fn is_of_this_release(data: &[u8]) -> bool {
+    serde_json::from_slice::<Value>(data).is_ok_and(|candidate| candidate["release"] == RELEASE)
 }
 
 /// Returns the first of these candidates.

@@ -18,6 +18,7 @@ use treekeeper_core::status::{ClusterStatus, Condition, Kind, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_sync::operation::{Outcome, Timestamp};
+use treekeeper_sync::reconciler::election::RELEASE;
 use treekeeper_sync::reconciler::{Role, Work};
 
 use super::Fleet;
@@ -189,7 +190,7 @@ impl daemon::Process for Process {
     type Loan = Infallible;
 
     fn identity(&self, _: &str) -> String {
-        "{}".to_owned()
+        serde_json::json!({ "release": RELEASE }).to_string()
     }
 
     fn publish(&self, known: &StatusInputs, _: Option<&Arc<[ZnodePath]>>) {

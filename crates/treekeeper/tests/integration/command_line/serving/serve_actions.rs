@@ -2,6 +2,7 @@
 
 use insta::assert_snapshot;
 use serde_json::{Value, json};
+use treekeeper_sync::reconciler::election::RELEASE;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
@@ -9,6 +10,7 @@ use crate::command_line::program::json::check;
 use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::foreground::Foreground;
 use crate::support::other_client;
+use crate::support::requests::request;
 use crate::support::treekeeper::Treekeeper;
 
 /// A person who has a token and no access to ZooKeeper.
@@ -198,7 +200,10 @@ fn queued_action_survives_failover_but_not_a_later_stop() {
     assert!(ada.run("sync", 0).contains("Synced to "));
 
     // A candidate that sorts first and does nothing, as a leader that hangs.
-    fixture.session().create("/treekeeper/leader/0-0000000000", b"{}");
+    let candidate = json!({ "release": RELEASE }).to_string();
+    fixture
+        .session()
+        .create("/treekeeper/leader/0-0000000000", candidate.as_bytes());
     wait("the other leader", || ada.json("status", 0)["is_leader"] == false);
     push(&fixture, 3);
     let [forced, dropped] = ["sync --force", "sync"].map(|line| {
@@ -217,6 +222,49 @@ fn queued_action_survives_failover_but_not_a_later_stop() {
     ada.run("stop --reason later", 0);
     fixture.session().delete("/treekeeper/leader/0-0000000000");
     wait("the refusal", || state(&forced) == "refused");
+    assert_eq!(fixture.session().json("/app")["n"], 2);
+}
+
+#[test]
+fn leader_of_another_release_gets_no_action_but_a_stop_and_an_abort_work() {
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (leader, _) = replica(&fixture, "first", &admin);
+    let (_standby, ada) = replica(&fixture, "second", &admin);
+    let first = push(&fixture, 2);
+    ada.run("sync", 0);
+    leader.signal("-KILL");
+    let second = push(&fixture, 3);
+    ada.run("sync", 0);
+
+    // The candidates of 0.10.0 name no release.
+    let candidate = "/treekeeper/leader/0-0000000000";
+    fixture.session().create(candidate, br#"{"by":"old","pid":1}"#);
+    wait("the other leader", || ada.json("status", 0)["leader"] == "old");
+    let refused = ada.run("rollback 1 --force", 3);
+    assert_snapshot!(refused.replace(&first[..12], "FIRST").replace(RELEASE, "RELEASE"), @r"
+    refused: the action was not queued: the leader runs another release than this replica (RELEASE)
+    hint: run `treekeeper rollback FIRST --force` without --server, on a machine with the daemon's configuration; upgrade all replicas to the same release, and then try again
+    ");
+    assert!(ada.run("sync", 3).contains("`treekeeper sync` without --server"));
+    let head = format!("POST /api/v1/sync HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
+    let reviewed = json!({ "commit": second }).to_string();
+    let (status, answer) = request(&ada.server["http://".len()..], &head, &reviewed);
+    assert_eq!(status, 409, "{answer}");
+    assert!(
+        answer.contains(&format!("`treekeeper sync --revision {second:.12}`")),
+        "{answer}"
+    );
+    assert!(fixture.session().children("/treekeeper/requests").is_empty());
+
+    ada.run("stop", 0);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
+    let abort = head.replace("/sync", "/abort");
+    assert_eq!(request(&ada.server["http://".len()..], &abort, "{}").0, 202);
+    assert_eq!(fixture.session().children("/treekeeper/requests"), ["abort"]);
+
+    fixture.session().delete(candidate);
+    ada.run("rollback 1 --force", 0);
     assert_eq!(fixture.session().json("/app")["n"], 2);
 }
 

@@ -55,8 +55,7 @@ pub(super) fn seal_holder(holder: &TokenHolder, oidc: &Oidc, now: i64) -> Option
 /// Returns the login of a cookie from [`seal_holder`], if it has not expired.
 pub(super) fn open_holder(cookie: &str, oidc: &Oidc, now: i64) -> Option<Login> {
     let (text, id) = decrypt(&oidc.key(SIGNED_ON), cookie, now)?;
-    let unlimited = || serde_json::from_str(&text).map(|(name, role)| (name, role, Vec::new()));
-    let (name, role, limits) = serde_json::from_str(&text).or_else(|_| unlimited()).ok()?;
+    let (name, role, limits) = serde_json::from_str(&text).ok()?;
     Some(Login {
         holder: TokenHolder { name, role, limits },
         id,

@@ -79,15 +79,14 @@ impl Deployment<'_> {
         state.note_returned(&self.target.revision, self.recurrence_warnings());
         state.protected = self.protected_from_now_on();
 
-        // The same tree keeps its digest in the format that it has, which older releases may still read.
-        let digest = self.versions.digest.as_ref().map(|digest| {
-            let recorded = state.tree_sha256.take().filter(|it| digest.is_recorded_as(it));
-            recorded.unwrap_or_else(|| digest.force().to_owned())
-        });
         // A commit that only re-encrypts files counts as the same tree.
         state.tree_sha256 = match self.versions.reencrypts {
             Some(recorded) if self.versions.stays_at().is_some() => Some(recorded.to_owned()),
-            _ => digest,
+            _ => self
+                .versions
+                .digest
+                .as_ref()
+                .map(|digest| digest.force().to_owned()),
         };
 
         // Record the ACL identities and the secret znodes, and the target as the newest commit with this

@@ -6,7 +6,7 @@ use std::fs;
 
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use treekeeper_app::config;
 use treekeeper_core::notification::Notification;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
@@ -45,21 +45,6 @@ struct Property {
 #[derive(JsonSchema)]
 struct Tree {
     tree: Node,
-    #[serde(flatten)]
-    parsed: Option<Parsed>,
-}
-
-#[derive(JsonSchema)]
-struct Parsed {
-    /// Of `parse`: use `tree.name`.
-    #[schemars(extend("deprecated" = true))]
-    name: String,
-    /// Of `parse`: use `tree.properties`.
-    #[schemars(extend("deprecated" = true))]
-    properties: Map<String, Value>,
-    /// Of `parse`: use `tree.children`.
-    #[schemars(extend("deprecated" = true))]
-    children: Vec<Node>,
 }
 
 /// Returns the types that are printed or sent, other than the API's responses.

@@ -124,10 +124,6 @@ pub struct DefinedReport {
     /// The commit whose files were read.
     #[schemars(with = "String")]
     pub commit: Revision,
-    /// Deprecated: the name that 0.1.0 had for `commit`.
-    #[schemars(extend("deprecated" = true))]
-    #[schemars(with = "String")]
-    pub revision: Revision,
     /// Always true.
     pub defined: bool,
     /// The line that takes effect.
@@ -159,10 +155,6 @@ pub struct UndefinedZnode {
     /// The commit whose files were read.
     #[schemars(with = "String")]
     pub commit: Revision,
-    /// Deprecated: the name that 0.1.0 had for `commit`.
-    #[schemars(extend("deprecated" = true))]
-    #[schemars(with = "String")]
-    pub revision: Revision,
     /// Always false.
     pub defined: bool,
     pub why: UndefinedWord,
@@ -201,10 +193,6 @@ pub struct UndefinedProperty {
     /// The commit whose files were read.
     #[schemars(with = "String")]
     pub commit: Revision,
-    /// Deprecated: the name that 0.1.0 had for `commit`.
-    #[schemars(extend("deprecated" = true))]
-    #[schemars(with = "String")]
-    pub revision: Revision,
     /// Always false.
     pub defined: bool,
     /// `extra`, or `application` for a key of `[ownership.json]`.
@@ -217,7 +205,6 @@ impl UndefinedZnode {
         UndefinedZnode {
             path: path.to_owned(),
             commit: revision.clone(),
-            revision: revision.clone(),
             defined: false,
             why,
             owner: None,
@@ -233,7 +220,6 @@ impl UndefinedProperty {
             path: path.to_owned(),
             key: key.to_owned(),
             commit: revision.clone(),
-            revision: revision.clone(),
             defined: false,
             why: UndefinedWord::Extra,
         }

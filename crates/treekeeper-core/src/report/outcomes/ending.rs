@@ -67,10 +67,6 @@ pub struct Ending {
     /// The commit, once it was resolved.
     #[schemars(with = "Option<String>")]
     pub commit: Option<Revision>,
-    /// Deprecated: the name that 0.1.0 had for `commit`.
-    #[schemars(extend("deprecated" = true))]
-    #[schemars(with = "Option<String>")]
-    pub revision: Option<Revision>,
     /// The deployed commit, if `/hosts` stays at it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -143,8 +139,6 @@ impl Ending {
             restricted: receipt.restricted.clone(),
             backup: receipt.backup.clone(),
             commit: receipt.revision.clone(),
-            // This is the name that release 0.1.0 had for `commit`.
-            revision: receipt.revision.clone(),
             branch: receipt.branch.clone(),
             stays_at: receipt.stays_at.clone(),
             check: receipt.server_check.as_ref().map(ServerCheck::of),

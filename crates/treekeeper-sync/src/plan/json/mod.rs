@@ -62,7 +62,6 @@ pub fn write_plan_with(
     });
 
     let changes = Changes {
-        schema: 1,
         counts: counts(plan),
         transactions: batches.len(),
         bytes: batches.iter().map(|batch| batch.bytes).sum(),
@@ -108,9 +107,6 @@ fn counts(plan: &Plan) -> types::Counts {
         created: counts.create,
         changed: counts.set,
         deleted: counts.delete,
-        create: counts.create,
-        change: counts.set,
-        delete: counts.delete,
         acls_changed: has_acls.then_some(counts.acl),
         acls_reported: has_acls.then_some(plan.acls.reported.len()),
         unchanged: plan.unchanged,

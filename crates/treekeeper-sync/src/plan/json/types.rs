@@ -8,9 +8,6 @@ use super::format::{LazyList, RawJson};
 /// The changes of a plan.
 #[derive(Serialize, JsonSchema)]
 pub struct Changes<'a> {
-    /// Use `schema` of the reply.
-    #[schemars(extend("const" = 1, "deprecated" = true))]
-    pub(super) schema: u32,
     pub(super) counts: Counts,
     pub(super) transactions: usize,
     pub(super) bytes: usize,
@@ -57,15 +54,6 @@ pub(super) struct Counts {
     pub created: usize,
     pub changed: usize,
     pub deleted: usize,
-    /// Use `created`.
-    #[schemars(extend("deprecated" = true))]
-    pub create: usize,
-    /// Use `changed`.
-    #[schemars(extend("deprecated" = true))]
-    pub change: usize,
-    /// Use `deleted`.
-    #[schemars(extend("deprecated" = true))]
-    pub delete: usize,
     /// The ACLs that the plan changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "usize")]

@@ -143,7 +143,7 @@ fn changed_secrets_are_distinguished_by_hashes() {
     + /a/b
         + token = •••
     Plan: 1 to create, 1 to change, 0 to delete (1 transaction, 146 bytes).
-    {"schema":1,"counts":{"created":1,"changed":1,"deleted":0,"create":1,"change":1,"delete":0,"unchanged":0,"managed":1},"transactions":0,"bytes":0,
+    {"counts":{"created":1,"changed":1,"deleted":0,"unchanged":0,"managed":1},"transactions":0,"bytes":0,
     "changes":[
     {"action":"create","path":"/a/b","properties":[{"action":"add","key":"token","secret":true,"new":"\u2022\u2022\u2022","new_hash":"304f6e7f"}]},
     {"action":"change","path":"/a","properties":[{"action":"change","key":"deep","old":{"pwd":"\u2022\u2022\u2022304f6e7f","x":1},"new":{"pwd":"\u2022\u2022\u2022cec2b965","x":2}},{"action":"change","key":"token","secret":true,"old":"\u2022\u2022\u2022","old_hash":"304f6e7f","new":"\u2022\u2022\u2022","new_hash":"cec2b965"}],"unchanged":0,"version":1,"czxid":101}],
@@ -176,7 +176,7 @@ fn json_plan_contains_every_change() {
     let value: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert_eq!(value["changes"].as_array().unwrap().len(), plan.changes.len());
     insta::assert_snapshot!(out, @r#"
-    {"schema":1,"counts":{"created":1,"changed":3,"deleted":3,"create":1,"change":3,"delete":3,"unchanged":0,"managed":6},"transactions":1,"bytes":425,
+    {"counts":{"created":1,"changed":3,"deleted":3,"unchanged":0,"managed":6},"transactions":1,"bytes":425,
     "changes":[
     {"action":"create","path":"/app/new","properties":[{"action":"add","key":"api_key","secret":true,"new":"\u2022\u2022\u2022"},{"action":"add","key":"site","new":"caf\u00e9"}]},
     {"action":"change","path":"/app","properties":[{"action":"add","key":"added","new":"new"},{"action":"remove","key":"gone","old":"old"},{"action":"change","key":"list","old":[],"new":[1,2.5,null,true]},{"action":"add","key":"type","new":"web"},{"action":"change","key":"web ->","old":"/a","new":"/b"}],"unchanged":1,"version":1,"czxid":101},

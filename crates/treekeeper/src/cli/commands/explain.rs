@@ -5,16 +5,14 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_core::explain;
-use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
-use treekeeper_core::report::reply::Reply;
 use treekeeper_model::printable;
 
 use crate::cli::fold;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
-use crate::cli::stdout::{print_bytes, print_json};
+use crate::cli::stdout::print_bytes;
 
 const EXAMPLES: &str = "Examples:
   # Explain a diagnostic and how to fix it
@@ -46,9 +44,7 @@ pub fn run(global: &Global, options: &ExplainArgs) -> Result<Exit, Problem> {
     let wanted = options.code.join(" ");
     if let Some(exit) = explain::exit(&wanted) {
         if global.json {
-            let page = ExitPage::of(exit);
-            // Scripts written for 0.1.0 read the causes from `codes`.
-            print_json(&Reply::new(OutcomeWord::Ok, page.causes.clone(), page))?;
+            print_ok(ExitPage::of(exit))?
         } else {
             print_bytes(page::exit(exit).as_bytes())?
         }

@@ -89,9 +89,6 @@ pub struct ExportArgs {
     /// Write values in Python 2 notation (u'...' and 3L), and empty znodes as znodes without properties
     #[arg(long)]
     python2: bool,
-    /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
-    #[arg(long, hide = true, conflicts_with = "python2")]
-    plain: bool,
     /// Write nothing if any znode cannot be exported
     #[arg(long)]
     strict: bool,

@@ -37,9 +37,7 @@ pub fn run(global: &Global, options: &ParseArgs) -> Result<Exit, Problem> {
     }
     let json = treefile::to_json(&tree);
     if global.json {
-        // The fields of the root are repeated at the top, where scripts written for 0.1.0 read them.
-        let root_fields = &json[1..json.len() - 1];
-        reply::print_with(&Reply::ok(Nothing {}), "tree", &format!("{json},{root_fields}"))?;
+        reply::print_with(&Reply::ok(Nothing {}), "tree", &json)?;
     } else {
         print_bytes(format!("{json}\n").as_bytes())?;
     }

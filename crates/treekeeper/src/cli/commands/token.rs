@@ -46,7 +46,7 @@ struct NewArgs {
     role: Role,
 
     /// Limit the token to the clusters of these stages
-    #[arg(long, alias = "stages", value_name = "STAGE,...", value_delimiter = ',')]
+    #[arg(long, value_name = "STAGE,...", value_delimiter = ',')]
     stage: Vec<String>,
 }
 

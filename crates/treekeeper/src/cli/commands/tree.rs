@@ -36,9 +36,6 @@ pub struct TreeArgs {
     /// Print values in Python 2 notation: u'...' and 3L
     #[arg(long)]
     python2: bool,
-    /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
-    #[arg(long, hide = true, conflicts_with = "python2")]
-    plain: bool,
 }
 
 /// The fields that accompany the tree in a reply.

@@ -80,7 +80,6 @@ fn blame_shows_file_line_commit_and_overridden_definitions() {
         "line": 4
       },
       "properties": [],
-      "revision": "<second>",
       "schema": 3
     }
     "#);
@@ -155,7 +154,6 @@ fn blame_explains_znodes_not_defined_in_git() {
       "defined": false,
       "outcome": "ok",
       "path": "/scratch",
-      "revision": "<second>",
       "schema": 3,
       "why": "foreign"
     }

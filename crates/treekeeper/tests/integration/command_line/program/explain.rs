@@ -139,9 +139,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
       "causes": [
         "TK1008"
       ],
-      "codes": [
-        "TK1008"
-      ],
+      "codes": [],
       "exit": 6,
       "meaning": "another client holds the cluster lock",
       "outcome": "ok",

@@ -240,8 +240,8 @@ fn json_output_reports_the_sync_outcome() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(fixture.printed(&["plan", "--json"]), @r#"
-    {"branch":"main","codes":[],"commit":"<first>","outcome":"planned","reasons":[],"revision":"<first>","schema":3,"warnings":[],
-    "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"planned","reasons":[],"schema":3,"warnings":[],
+    "plan":{"counts":{"created":1,"changed":0,"deleted":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
     "spared":[],
@@ -250,8 +250,8 @@ fn json_output_reports_the_sync_outcome() {
     }
     "#);
     assert_snapshot!(fixture.printed(&["sync", "--json"]), @r#"
-    {"branch":"main","codes":[],"commit":"<first>","outcome":"applied","reasons":[],"revision":"<first>","schema":3,"warnings":[],
-    "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"applied","reasons":[],"schema":3,"warnings":[],
+    "plan":{"counts":{"created":1,"changed":0,"deleted":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
     "spared":[],
@@ -260,14 +260,14 @@ fn json_output_reports_the_sync_outcome() {
     }
     "#);
     assert_snapshot!(fixture.printed(&["sync", "--json"]), @r#"
-    {"branch":"main","codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"revision":"<first>","schema":3,"warnings":[],
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"schema":3,"warnings":[],
     "plan":null}
     "#);
     fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let refused = fixture.treekeeper.run(&["sync", "--json"]).expect(4);
     assert_snapshot!(fixture.words(&refused.stdout), @r#"
-    {"branch":"main","codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"revision":"<second>","schema":3,"warnings":[],
+    {"branch":"main","codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"schema":3,"warnings":[],
     "plan":null}
     "#);
 }

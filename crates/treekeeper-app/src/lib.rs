@@ -41,7 +41,3 @@ mod worker;
 pub mod zk;
 
 pub use problem::{Kind, Problem};
-
-// The paths of earlier releases, which `tidy` forbids in this workspace.
-#[doc(hidden)]
-pub use crate as app;

@@ -7,16 +7,6 @@
 //! [`admission`] for its target and gates. [`status`] decides a cluster's conditions and next steps, and [`report`]
 //! renders them.
 
-// The paths of earlier releases, which `tidy` forbids in this workspace.
-#[doc(hidden)]
-pub use treekeeper_model::{self as model, code};
-#[doc(hidden)]
-pub use treekeeper_sources::{capture, document, expression, layer, treefile};
-#[doc(hidden)]
-pub use treekeeper_sync::{
-    access, action, convergence, exchange, gate, intervention, operation, plan, reconciler, snapshot, solr,
-};
-
 pub mod admission;
 pub mod adoption;
 pub mod controller;

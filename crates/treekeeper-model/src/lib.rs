@@ -68,9 +68,3 @@ pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
 pub use znodes::{acl, links, protect};
 pub use znodes::{dubbo, spring};
-
-// The paths of earlier releases, which `tidy` forbids in this workspace.
-#[doc(hidden)]
-pub use crate as model;
-#[doc(hidden)]
-pub use crate::secrets as secret;

@@ -1,6 +1,6 @@
 //! Remedies: the next steps after an error or a refusal, as data rather than text.
 //!
-//! `report::remedies` words them for each command or page; this module names no command or flag.
+//! `treekeeper_sync::remedies` words them for each command or page; this module names no command or flag.
 
 use super::protect::ProtectedBy;
 use super::{Phrase, ZnodePath};

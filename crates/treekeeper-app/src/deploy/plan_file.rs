@@ -4,12 +4,12 @@
 use std::fs::File;
 use std::path::Path;
 
-use treekeeper_core::report;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
 use treekeeper_model::{printable, utc};
 use treekeeper_sync::operation::{Receipt, Timestamp};
 use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
+use treekeeper_sync::remedies;
 
 use super::syncer::Syncer;
 use crate::files::file_error::FileError;
@@ -87,7 +87,7 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
     let bytes = File::open(file).and_then(|opened| read_at_most(opened, BYTES_MAX));
     let text = bytes.and_then(clean_text).map_err(unreadable)?;
     SavedPlan::read(&text).map_err(|fault| {
-        let why = report::remedies::saved_fault(&fault);
+        let why = remedies::saved_fault(&fault);
         Problem::error(format!("cannot apply {}: {why}", shown(file)))
             .with_code(Code::PLAN_FILE)
             .with_remedy(fault.remedy())

@@ -25,18 +25,6 @@ pub use output::{hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};
 pub use stages::{actions, fleet, fleet_action, fleet_plan, progress};
 
-// The paths of earlier releases, which `tidy` forbids in this workspace.
-#[doc(hidden)]
-pub use crate::outcome::{blockers, exit, reasons};
-#[doc(hidden)]
-pub use crate::status::{drift, owed};
-#[doc(hidden)]
-pub use treekeeper_model::counted;
-#[doc(hidden)]
-pub use treekeeper_model::subjects;
-#[doc(hidden)]
-pub use treekeeper_sync::remedies::{self, Command};
-
 /// Returns the time from a moment, in milliseconds since 1970, to `now`: `40s`, `12m`, `3h`, `5d`.
 fn age(since_ms: i64, now: Timestamp) -> String {
     let seconds = (now.as_millisecond() - since_ms).max(0) / 1_000;

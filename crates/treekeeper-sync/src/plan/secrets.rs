@@ -1,6 +1,6 @@
 //! Masking of secret values in a plan.
 //!
-//! `model::secret` decides which values count as secrets.
+//! `treekeeper_model::secrets` decides which values count as secrets.
 
 use std::borrow::Cow;
 

@@ -10,7 +10,6 @@ mod documented;
 mod layers;
 mod limits;
 mod links;
-mod old_paths;
 mod outside;
 mod reached;
 mod scan;

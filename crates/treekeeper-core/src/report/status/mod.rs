@@ -15,11 +15,3 @@ pub use json::{HoldReport, NextStep, StatusReport};
 pub use monitoring::MonitorReport;
 pub use quotations::Quotations;
 pub use sentence::{HEAL_WITHHELD, capitalized};
-
-// The paths of earlier releases, which `tidy` forbids in this workspace.
-#[doc(hidden)]
-pub use crate::status::{
-    Attempt, Busy, Cause, ClusterStatus, Condition, FailedTree, GitFailure, Health, HealthReason,
-    HealthState, HeldBack, Kind, Newest, RollbackPlan, State, StatusInputs, SyncReason, SyncState,
-    SyncStatus, next,
-};

@@ -13,7 +13,6 @@ use treekeeper_core::controller::{
 };
 use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
-use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::GitFailure;
 use treekeeper_core::status::drift::Compared;
@@ -26,6 +25,7 @@ use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::TreeDigest;
+use treekeeper_sync::remedies;
 use treekeeper_sync::solr;
 
 use super::super::operator::act;
@@ -394,7 +394,7 @@ impl controller::Service for Service {
             self.scene().world.count(count);
         }
         Ok((
-            Conclusion::of_receipt(&receipt, report::Command::Sync, "Synced"),
+            Conclusion::of_receipt(&receipt, remedies::Command::Sync, "Synced"),
             Some(receipt),
         ))
     }

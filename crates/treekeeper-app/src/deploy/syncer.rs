@@ -78,9 +78,10 @@ impl Syncer {
             GenerationOrigin::Read
         };
         if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
-            receipt
-                .warnings
-                .extend(memory.note_generation(generation, origin));
+            let warning = memory.note_generation(generation, origin);
+            if !receipt.is_rewind_reported {
+                receipt.warnings.extend(warning);
+            }
         }
         // A restore that loses only this write must be noticed too.
         if let (Some(memory), Some(written)) = (&self.memory, receipt.written_generation) {

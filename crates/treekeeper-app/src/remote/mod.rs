@@ -41,8 +41,6 @@ const SILENT_MAX: Duration = Duration::from_secs(60);
 /// How long a command waits for a daemon that does not know the action, whose ZooKeeper server may lag.
 const ABSENT_MAX: Duration = Duration::from_secs(10);
 
-/// A daemon's error message for an unknown cluster name.
-pub const NO_SUCH_CLUSTER: &str = "this daemon has no such cluster";
 const TOKEN_HINT: &str = "pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; the daemon's operator \
                           can create a token with `token new` and add it to the tokens file";
 
@@ -272,7 +270,7 @@ impl DaemonClient {
 
         let kind = match status {
             StatusCode::BAD_REQUEST => Kind::Usage,
-            StatusCode::NOT_FOUND if message == NO_SUCH_CLUSTER => Kind::Usage,
+            StatusCode::NOT_FOUND if refusal.outcome == Some(OutcomeWord::Usage) => Kind::Usage,
             StatusCode::NOT_FOUND => Kind::Absent,
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Kind::Denied,
             StatusCode::CONFLICT => Kind::Refused,

@@ -20,8 +20,6 @@ use crate::files::private_file::replace;
 /// How many records of restores are remembered; a backup is rarely older than that many restores.
 const ANSWERS_MAX: usize = 16;
 
-/// The first words of the warning of a restore.
-pub const REWOUND_WARNING: &str = "history rewound";
 /// Follows the mirror's name in the names of the files.
 const SUFFIX: &str = ".seen";
 
@@ -96,7 +94,7 @@ impl GenerationRecord {
         }
         went_back.then(|| {
             format!(
-                "{REWOUND_WARNING}: the cluster was at generation {before} and is now at \
+                "history rewound: the cluster was at generation {before} and is now at \
                  {generation}; was ZooKeeper restored from a backup?"
             )
         })

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger};
+use treekeeper_core::controller::operate::{self, Backlog};
 use treekeeper_core::controller::{Service, deploy, foresight};
 use treekeeper_core::promotion::{Facts, SyncTarget};
 use treekeeper_core::status::drift::{Compared, Drift, UnknownDrift};
@@ -22,7 +23,6 @@ use crate::engine;
 use crate::engine::Job;
 use crate::operate::status;
 use crate::problem::Problem;
-use crate::repository::memory::REWOUND_WARNING;
 use crate::zk::{self, Session};
 
 /// When a status fetches the branch.
@@ -74,11 +74,7 @@ impl ClusterService {
             cancel: &cancel,
         };
 
-        let (drift, mut warnings) = Box::pin(self.measure(&mut reading, &mut limited)).await;
-        if !reading.convergence().holding.is_empty() {
-            // The status itself tells of the restore.
-            warnings.retain(|warning| !warning.starts_with(REWOUND_WARNING));
-        }
+        let (drift, warnings) = Box::pin(self.measure(&mut reading, &mut limited)).await;
         known.drift_at = matches!(drift, Drift::Known(..)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
@@ -290,8 +286,12 @@ impl ClusterService {
         let receipt = match prepared {
             Err(reason) => return Some((Drift::Unknown(reason), Vec::new())),
             Ok(job) => {
-                self.operate(self.honoring(job, &reading.observation.records), run)
-                    .await
+                let job = self.honoring(job, &reading.observation.records);
+                let mut receipt = self.run_job(job, run).await;
+                // The status itself tells of a restore for which hosts hold their version.
+                receipt.is_rewind_reported = !reading.convergence().holding.is_empty();
+                operate::finish(self, &mut receipt, Backlog::Run, run).await;
+                receipt
             }
         };
 

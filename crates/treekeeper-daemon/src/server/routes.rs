@@ -8,6 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
 use axum::{Extension, Router, middleware};
+use treekeeper_app::Problem;
 use treekeeper_sync::access::Role;
 
 use super::gate::{AccessPolicy, Caller, RouteContent, RouteScope, admit};
@@ -143,12 +144,10 @@ async fn hardened(mut response: Response) -> Response {
 
 async fn nothing(uri: Uri) -> Response {
     if uri.path().trim_start_matches("/api/v1").starts_with("/clusters/") {
-        let hint = "`treekeeper fleet` lists the clusters";
-        return answer::refusal(
-            StatusCode::NOT_FOUND,
-            treekeeper_app::remote::NO_SUCH_CLUSTER,
-            Some(hint),
-        );
+        // The outcome `usage` tells a client that its `--cluster` is wrong.
+        let problem = Problem::usage("this daemon has no such cluster")
+            .with_hint("`treekeeper fleet` lists the clusters");
+        return (StatusCode::NOT_FOUND, answer::problem(&problem)).into_response();
     }
     answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }

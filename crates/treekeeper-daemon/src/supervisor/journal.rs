@@ -24,6 +24,8 @@ pub struct Note {
     pub by: Option<String>,
     pub order: Option<String>,
     pub commit: Option<String>,
+    /// See [`Activity::is_resolved`].
+    pub is_resolved: bool,
 }
 
 impl Note {
@@ -35,6 +37,7 @@ impl Note {
             by: None,
             order: None,
             commit: None,
+            is_resolved: false,
         }
     }
 
@@ -81,6 +84,7 @@ impl Journal {
             by: note.by,
             order: note.order,
             commit: note.commit,
+            is_resolved: note.is_resolved,
         });
         let surplus = activities.len().saturating_sub(KEPT_MAX);
         activities.drain(..surplus);

@@ -46,7 +46,10 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             let text = format!("The tree has drifted: {}.", drift.counted());
             Some(Note::new(ActivityKind::Drift, text))
         }
-        Notice::Compared(Drift::Known(..)) => Some(Note::new(ActivityKind::Drift, "The tree is in sync.")),
+        Notice::Compared(Drift::Known(..)) => Some(Note {
+            is_resolved: true,
+            ..Note::new(ActivityKind::Drift, "The tree is in sync.")
+        }),
         Notice::Compared(Drift::Unknown(_)) => None,
         Notice::Healed(receipt) => {
             let mut note = of_receipt(receipt)?;

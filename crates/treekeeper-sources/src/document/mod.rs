@@ -45,6 +45,8 @@ pub struct SyntaxError {
     pub at: usize,
     /// The message quotes parts of the document only between single quotes.
     pub message: String,
+    /// Whether the document exceeds our limits for entities, namespaces or encodings, and so may be well-formed.
+    pub is_of_limits: bool,
 }
 
 /// A document as text.
@@ -110,17 +112,21 @@ pub fn too_many_marks(bytes: &[u8], marks_max: u64) -> Option<String> {
 }
 
 impl SyntaxError {
-    fn new(at: usize, message: impl Into<String>) -> SyntaxError {
-        let message = message.into();
-        SyntaxError { at, message }
+    /// Returns the error of a malformed document.
+    pub(crate) fn new(at: usize, message: impl Into<String>) -> SyntaxError {
+        SyntaxError {
+            at,
+            message: message.into(),
+            is_of_limits: false,
+        }
     }
 
-    /// Returns whether the document exceeds our limits for entities, namespaces or encodings, and so may be
-    /// well-formed.
-    pub fn is_of_limits(&self) -> bool {
-        ["its entities", "the document declares"]
-            .iter()
-            .any(|start| self.message.starts_with(start))
+    fn of_limits(at: usize, message: String) -> SyntaxError {
+        SyntaxError {
+            at,
+            message,
+            is_of_limits: true,
+        }
     }
 }
 

@@ -123,7 +123,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
     let declared = declared.filter_map(|(at, keyword)| declaration(&text[at + keyword.len()..]));
     let declared: Vec<(&str, &str)> = declared.take(ENTITIES_MAX + 1).collect();
     if declared.len() > ENTITIES_MAX {
-        return Err(SyntaxError::new(
+        return Err(SyntaxError::of_limits(
             at,
             format!("the document declares more than {ENTITIES_MAX} entities"),
         ));
@@ -145,7 +145,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
             "{EXPANSION_MAX} times its size or {} MiB",
             EXPANDED_BYTES_MAX >> 20
         );
-        return Err(SyntaxError::new(
+        return Err(SyntaxError::of_limits(
             at,
             format!("its entities expand to more than {limits}"),
         ));
@@ -164,7 +164,7 @@ fn check_prefixes(text: &str) -> Result<(), SyntaxError> {
         if prefixes.len() > PREFIXES_MAX {
             let message =
                 format!("the document declares more than the limit of {PREFIXES_MAX} namespace prefixes");
-            return Err(SyntaxError::new(at, message));
+            return Err(SyntaxError::of_limits(at, message));
         }
     }
     Ok(())
@@ -266,14 +266,17 @@ pub(super) fn declared_encoding(bytes: &[u8]) -> Result<Option<&'static Encoding
     let Some(label) = encoding_label(bytes) else {
         return Ok(None);
     };
-    let message = match Encoding::for_label_no_replacement(label.as_bytes()) {
-        None => format!("the document declares the unknown encoding '{label}'"),
-        Some(encoding) if [UTF_16LE, UTF_16BE].contains(&encoding) => {
-            format!("the declaration names '{label}', but the bytes are not UTF-16")
+    match Encoding::for_label_no_replacement(label.as_bytes()) {
+        None => {
+            let message = format!("the document declares the unknown encoding '{label}'");
+            Err(SyntaxError::of_limits(0, message))
         }
-        encoding => return Ok(encoding),
-    };
-    Err(SyntaxError::new(0, message))
+        Some(encoding) if [UTF_16LE, UTF_16BE].contains(&encoding) => {
+            let message = format!("the declaration names '{label}', but the bytes are not UTF-16");
+            Err(SyntaxError::new(0, message))
+        }
+        encoding => Ok(encoding),
+    }
 }
 
 /// Returns the value of `encoding` in the XML declaration, in lower case.
@@ -326,7 +329,7 @@ mod tests {
             refused.message,
             "the document declares more than the limit of 256 namespace prefixes"
         );
-        assert!(refused.is_of_limits() && xml_elements(&document(20_000), 10).is_none());
+        assert!(refused.is_of_limits && xml_elements(&document(20_000), 10).is_none());
     }
 
     #[test]

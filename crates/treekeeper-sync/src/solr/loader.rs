@@ -149,7 +149,7 @@ impl<'a> Loader<'a> {
             // The parser's other messages can quote a secret.
             return Err(
                 match Document::new(expanded.text.as_bytes(), Format::Xml).check() {
-                    Err(error) if error.is_of_limits() => format!("is not read, because {}", error.message),
+                    Err(error) if error.is_of_limits => format!("is not read, because {}", error.message),
                     checked => {
                         self.xml
                             .malformed

@@ -50,6 +50,9 @@ pub struct Activity {
     pub order: Option<String>,
     /// The related commit.
     pub commit: Option<String>,
+    /// Whether a drift activity says that no drift is left.
+    #[serde(skip)]
+    pub is_resolved: bool,
 }
 
 /// The recent activities, as JSON output.
@@ -88,6 +91,7 @@ mod tests {
             by: by.map(str::to_owned),
             order: None,
             commit: None,
+            is_resolved: false,
         };
         let mut report = ActivityReport {
             activities: Vec::new(),

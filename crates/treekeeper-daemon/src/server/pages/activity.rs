@@ -77,7 +77,7 @@ impl Row {
             at: activity.at.clone(),
             tone: match activity.kind {
                 ActivityKind::Sync | ActivityKind::Heal => GOOD,
-                ActivityKind::Drift if activity.text.starts_with("The tree is in sync") => GOOD,
+                ActivityKind::Drift if activity.is_resolved => GOOD,
                 ActivityKind::Refusal | ActivityKind::Drift => WAIT,
                 ActivityKind::Failure => BAD,
                 _ => PLAIN,

@@ -165,10 +165,7 @@ impl Finding {
                 Format::Json
             },
         );
-        let error = SyntaxError {
-            at,
-            message: String::new(),
-        };
+        let error = SyntaxError::new(at, "");
         Finding {
             message: printable(&format!("{} {problem}", path.as_str())).into_owned(),
             ..Finding::of_syntax(code, path, data, &document, error, secrets)

@@ -164,6 +164,8 @@ pub struct Receipt {
     pub needs_watch: bool,
     /// The highest generation that this machine had seen when the operation began.
     pub known_generation: u64,
+    /// Whether the caller reports a restore of ZooKeeper by itself, so that the receipt needs no warning of it.
+    pub is_rewind_reported: bool,
     /// Whether other syncs have overtaken every attempt at a comparison, whose plan may therefore show their writes.
     pub is_overtaken: bool,
     /// The version in `/hosts` before the operation.

@@ -181,7 +181,7 @@ fn malformed(documents: &Documents, file: &str) -> Vec<SchemaChange> {
     {
         let document = Document::new(data, Format::Xml);
         if let Err(error) = document.check()
-            && !error.is_of_limits()
+            && !error.is_of_limits
         {
             // The parser's message can quote a secret.
             let line = document

@@ -22,7 +22,6 @@ use treekeeper_sync::remedies::{Command, sentence};
 
 use super::hook::{self, Refusal};
 use super::oidc::Rejection;
-use super::prefix::ClusterPath;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
 use crate::supervisor::Disclosure;
@@ -278,12 +277,8 @@ async fn admitted(
         AccessPolicy::Readers | AccessPolicy::Form(_)
             if request.method.is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
-            let cluster = request
-                .extensions
-                .get::<ClusterPath>()
-                .cloned()
-                .unwrap_or_default();
-            let target = cluster.0 + request.uri.path_and_query().map_or("", |target| target.as_str());
+            let target = request.uri.path_and_query().map_or("", |target| target.as_str());
+            let target = format!("{}{target}", context.prefix.cluster);
             let target = if target == "/" { "" } else { &target };
             Redirect::to(&super::form::address("/login", &[("next", target)]))
                 .into_response()

@@ -13,7 +13,6 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Peer;
 use super::pages::{Frame, show};
-use super::prefix::Prefix;
 use super::sessions::{self, SESSION_MAX};
 use super::{RequestContext, browser, form};
 
@@ -49,7 +48,6 @@ pub(super) async fn show_form(
 pub(super) async fn begin(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(Peer(peer)): Extension<Peer>,
-    Extension(prefix): Extension<Prefix>,
     headers: HeaderMap,
     body: String,
 ) -> Response {
@@ -85,11 +83,7 @@ pub(super) async fn begin(
     let Some(session) = sessions::seal(token, Timestamp::now().as_second()) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
-    let cookie = browser::cookie(
-        &identity(&context, &headers, &prefix),
-        &session,
-        SESSION_MAX.as_secs(),
-    );
+    let cookie = browser::cookie(&identity(&context, &headers), &session, SESSION_MAX.as_secs());
     ([(header::SET_COOKIE, cookie)], Redirect::to(next(&fields))).into_response()
 }
 
@@ -103,11 +97,7 @@ pub(super) fn next(fields: &[(String, String)]) -> &str {
 }
 
 /// Ends the session of a browser.
-pub(super) async fn end(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Extension(prefix): Extension<Prefix>,
-    headers: HeaderMap,
-) -> Response {
+pub(super) async fn end(Extension(context): Extension<Arc<RequestContext>>, headers: HeaderMap) -> Response {
     // Every replica reads every cluster, so one that is reachable is enough.
     let mut handles = context.fleet.clusters.iter().map(|cluster| &cluster.handle);
     let handle = handles
@@ -120,16 +110,16 @@ pub(super) async fn end(
             .map(|login| handle.log_out(login.id)),
     )
     .await;
-    let cookie = browser::cookie(&identity(&context, &headers, &prefix), "", 0);
+    let cookie = browser::cookie(&identity(&context, &headers), "", 0);
     ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
 }
 
 /// Returns the string that distinguishes this daemon from others that a browser reaches by the same host name.
-pub(super) fn identity(context: &RequestContext, headers: &HeaderMap, prefix: &Prefix) -> String {
+pub(super) fn identity(context: &RequestContext, headers: &HeaderMap) -> String {
     format!(
         "{:?}{} {}",
         headers.get(header::HOST),
-        prefix.0,
+        context.prefix.base,
         context.server_config.borrow().title
     )
 }
@@ -137,7 +127,7 @@ pub(super) fn identity(context: &RequestContext, headers: &HeaderMap, prefix: &P
 /// Returns the sign-in page with an error.
 pub(super) fn page(context: &RequestContext, status: StatusCode, wrong: &str, next: &str) -> Response {
     let needs_proxy = !context.address.ip().is_loopback() && context.server_config.borrow().tls.is_none();
-    let mut frame = Frame::bare("Sign in");
+    let mut frame = Frame::bare(&context.prefix, "Sign in");
     frame.shows_only_status = context.shows_only_status();
     show(
         status,

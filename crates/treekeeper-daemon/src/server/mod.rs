@@ -42,6 +42,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use limits::Limiter;
 use metrics::ResponseCounters;
+use prefix::Prefix;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
@@ -119,6 +120,7 @@ struct RequestContext {
     is_chosen: bool,
     /// The URL at which the caller reaches the daemon.
     url: String,
+    prefix: Prefix,
 }
 
 impl Deref for RequestContext {

@@ -1,6 +1,6 @@
 //! The operations of the API. Each is one entry, which both routes its requests and describes it in OpenAPI.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use axum::Extension;
 use axum::handler::Handler;
@@ -29,9 +29,9 @@ use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;
 
+use super::RequestContext;
 use super::api::{self, Form};
 use super::openapi::{Operation, document, inlined};
-use super::prefix::Prefix;
 use super::{actions, answer, events, fleet};
 
 /// An operation and its handler.
@@ -183,10 +183,10 @@ fn fleet_action(kind: ActionKind) -> Entry {
     (operation, post(fleet::post).layer(Extension(kind)))
 }
 
-async fn openapi(Extension(Prefix(prefix)): Extension<Prefix>) -> Response {
+async fn openapi(Extension(context): Extension<Arc<RequestContext>>) -> Response {
     let mut document = DOCUMENT.clone();
-    if !prefix.is_empty() {
-        document["servers"][0]["url"] = prefix.into();
+    if !context.prefix.base.is_empty() {
+        document["servers"][0]["url"] = context.prefix.base.clone().into();
     }
     answer::json(StatusCode::OK, &document)
 }

@@ -1,15 +1,14 @@
 //! Path prefixes: a reverse proxy's, such as `/treekeeper`, and a cluster's.
 //!
-//! Routes and pages are unaware of the prefixes. This middleware strips them from each request, and prepends them to
-//! the links and redirects of each response.
+//! Routes are unaware of the prefixes. This middleware strips them from each request, and prepends them to each
+//! redirect. Templates prepend them to their links, with `frame.link`.
 
 use std::sync::Arc;
 
-use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, header};
 use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use treekeeper_app::settings::serve::base_path;
 use treekeeper_sync::access::is_fleet_name;
 
@@ -18,13 +17,26 @@ use super::{RequestContext, Server};
 /// The beginnings of the paths that are the same for all clusters.
 const SHARED: [&str; 4] = ["/login", "/logout", "/fleet", "/clusters/"];
 
-/// The base path of the dashboard: empty, or a path without a trailing slash.
-#[derive(Clone, Debug)]
-pub(super) struct Prefix(pub(super) String);
-
-/// The path below which the pages of the chosen cluster were requested; empty for none.
+/// The prefixes of a request; each is empty, or a path without a trailing slash.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClusterPath(pub(super) String);
+pub(super) struct Prefix {
+    /// The base path of the dashboard.
+    pub(super) base: String,
+    /// The path below which the pages of the chosen cluster were requested.
+    pub(super) cluster: String,
+}
+
+impl Prefix {
+    /// Returns the address at which a browser reaches a route. An address that is no absolute path stays as it is.
+    pub(super) fn link(&self, address: &str) -> String {
+        if !address.starts_with('/') {
+            return address.to_owned();
+        }
+        let is_shared = SHARED.iter().any(|start| address.starts_with(start));
+        let cluster = if is_shared { "" } else { &self.cluster };
+        format!("{}{cluster}{address}", self.base)
+    }
+}
 
 /// Handles a request below the configured base path, or else the proxy's, for the cluster that the request names.
 pub(super) async fn below(State(server): State<Arc<Server>>, mut request: Request, next: Next) -> Response {
@@ -38,23 +50,21 @@ pub(super) async fn below(State(server): State<Arc<Server>>, mut request: Reques
         // The proxy may not have stripped the prefix.
         replace_start(&mut request, &prefix, "");
     }
-    let (context, cluster) = choose(server, &mut request, &prefix);
-    request.extensions_mut().insert(Arc::new(context));
-    request.extensions_mut().insert(Prefix(prefix.clone()));
-    request.extensions_mut().insert(cluster.clone());
-    let response = next.run(request).await;
-    if prefix.is_empty() && cluster.0.is_empty() {
-        return response;
+    let context = Arc::new(choose(server, &mut request, prefix));
+    request.extensions_mut().insert(Arc::clone(&context));
+
+    let mut response = next.run(request).await;
+    if let Some(location) = response.headers_mut().get_mut(header::LOCATION)
+        && let Ok(address) = location.to_str()
+        && let Ok(moved) = HeaderValue::from_str(&context.prefix.link(address))
+    {
+        *location = moved;
     }
-    let moved = |path: &str| {
-        let is_shared = SHARED.iter().any(|start| path.starts_with(start));
-        format!("{prefix}{}{path}", if is_shared { "" } else { &cluster.0 })
-    };
-    relinked(response, moved).await
+    response
 }
 
 /// Takes `/clusters/NAME` out of a request's path; an unknown name stays, and matches no route.
-fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestContext, ClusterPath) {
+fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestContext {
     let fleet = Arc::clone(&server.server_config.borrow().fleet);
     let path = request.uri().path().to_owned();
     let api = if path.starts_with("/api/v1/") {
@@ -70,11 +80,11 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         .iter()
         .find(|cluster| Some(&cluster.name[..]) == name && is_fleet_name(&cluster.name));
 
-    let mut pages = ClusterPath::default();
+    let mut pages = String::new();
     if let Some(cluster) = named {
         let own = format!("/clusters/{}", cluster.name);
         replace_start(request, &format!("{api}{own}"), api);
-        pages.0 = if api.is_empty() { own } else { String::new() };
+        pages = if api.is_empty() { own } else { String::new() };
     }
     // If the request names no cluster, the first one stands in; `is_chosen` tells whether it was meant.
     let cluster = Arc::clone(named.unwrap_or(&fleet.clusters[0]));
@@ -86,22 +96,20 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         let is_secure =
             server_config.tls.is_some() || headers.get("x-forwarded-proto").is_some_and(|it| it == "https");
         let host = super::browser::host(request.uri(), headers).unwrap_or_default();
-        let seen = || format!("{}://{host}{prefix}", if is_secure { "https" } else { "http" });
+        let seen = || format!("{}://{host}{base}", if is_secure { "https" } else { "http" });
         server_config.url.clone().unwrap_or_else(seen)
     };
 
     let is_chosen = named.is_some() || fleet.clusters.len() == 1;
-    (
-        RequestContext {
-            server,
-            handle: cluster.handle.clone(),
-            cluster,
-            fleet,
-            is_chosen,
-            url,
-        },
-        pages,
-    )
+    RequestContext {
+        server,
+        handle: cluster.handle.clone(),
+        cluster,
+        fleet,
+        is_chosen,
+        url,
+        prefix: Prefix { base, cluster: pages },
+    }
 }
 
 fn replace_start(request: &mut Request, old: &str, new: &str) {
@@ -116,45 +124,34 @@ fn replace_start(request: &mut Request, old: &str, new: &str) {
     }
 }
 
-/// Rewrites the redirect and the links of a response with `moved`, which must change only the start of its argument.
-async fn relinked(response: Response, moved: impl Fn(&str) -> String) -> Response {
-    let (mut parts, body) = response.into_parts();
-    if let Some(location) = parts.headers.get_mut(header::LOCATION)
-        && let Some(path) = location.to_str().ok().filter(|path| path.starts_with('/'))
-        && let Ok(new) = HeaderValue::from_str(&moved(path))
-    {
-        *location = new;
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn shared_routes_get_no_cluster_and_other_sites_no_prefix() {
+        let prefix = Prefix {
+            base: "/zk".to_owned(),
+            cluster: "/clusters/a".to_owned(),
+        };
+        assert_eq!(prefix.link("/plan"), "/zk/clusters/a/plan");
+        assert_eq!(prefix.link("/clusters/b/"), "/zk/clusters/b/");
+        assert_eq!(prefix.link("https://example.com/"), "https://example.com/");
     }
 
-    if parts
-        .headers
-        .get(header::CONTENT_TYPE)
-        .is_none_or(|kind| !kind.as_bytes().starts_with(b"text/html"))
-    {
-        return Response::from_parts(parts, body);
-    }
-    let Ok(page) = to_bytes(body, usize::MAX).await else {
-        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
-    };
-
-    // Templates escape the quotes in users' text, so this finds only our own attributes.
-    let relink = |page: String, name| {
-        let start = format!(" {name}=\"");
-        let mut pieces = page.split(&start);
-        let first = pieces.next().unwrap_or_default().to_owned();
-        pieces.fold(first, |page, rest| {
-            page + &start
-                + &if rest.starts_with('/') {
-                    moved(rest)
-                } else {
-                    rest.to_owned()
+    #[test]
+    fn every_address_in_a_template_gets_the_prefix() {
+        // `page` is a commit's page on the git host.
+        let allowed = ["{{ frame.link(", "{{ page }}\"", "#"];
+        for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/templates")).unwrap() {
+            let text = fs::read_to_string(file.unwrap().path()).unwrap();
+            for attribute in [" href=\"", " src=\"", " action=\""] {
+                for rest in text.split(attribute).skip(1) {
+                    assert!(allowed.iter().any(|start| rest.starts_with(start)), "{rest:.80}");
                 }
-        })
-    };
-    let page = ["href", "src", "action"]
-        .into_iter()
-        .fold(String::from_utf8_lossy(&page).into_owned(), relink);
-
-    parts.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(parts, Body::from(page))
+            }
+        }
+    }
 }

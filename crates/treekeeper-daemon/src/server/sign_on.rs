@@ -17,7 +17,6 @@ use treekeeper_sync::operation::Timestamp;
 use super::gate::{Peer, status_of};
 use super::oidc::{Oidc, Pending, Rejection, shown};
 use super::pages::{Frame, show};
-use super::prefix::Prefix;
 use super::sessions::{self, SESSION_MAX};
 use super::{RequestContext, browser, form, login};
 
@@ -40,7 +39,6 @@ struct SignedOn {
 /// Sends the browser to the provider.
 pub(super) async fn begin(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(prefix): Extension<Prefix>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
@@ -63,7 +61,7 @@ pub(super) async fn begin(
         format!(
             "http{}://{host}{}/login/callback",
             if is_plain { "" } else { "s" },
-            prefix.0
+            context.prefix.base
         )
     });
 
@@ -84,7 +82,6 @@ pub(super) async fn begin(
 pub(super) async fn callback(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(Peer(peer)): Extension<Peer>,
-    Extension(prefix): Extension<Prefix>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
@@ -133,15 +130,18 @@ pub(super) async fn callback(
     };
 
     let cookie = browser::cookie(
-        &login::identity(&context, &headers, &prefix),
+        &login::identity(&context, &headers),
         &session,
         SESSION_MAX.as_secs(),
     );
     // Continue from a page of our own: browsers do not send a `SameSite=Strict` cookie along a chain of
     // redirects that began on another site.
-    let onward = (header::REFRESH, format!("0; url={}{}", prefix.0, pending.next));
+    let onward = (
+        header::REFRESH,
+        format!("0; url={}{}", context.prefix.base, pending.next),
+    );
     let page = SignedOn {
-        frame: Frame::bare("Signed in"),
+        frame: Frame::bare(&context.prefix, "Signed in"),
         next: pending.next,
     };
     (

@@ -48,6 +48,7 @@ use treekeeper_sync::operation::Timestamp;
 
 pub(crate) use self::sentences::Part;
 use super::gate::Caller;
+use super::prefix::Prefix;
 use super::{RequestContext, assets};
 
 /// Rows of a list on one page.
@@ -72,6 +73,7 @@ pub(crate) struct Frame {
     /// The sync status and the health, each with its label and its color.
     pub(crate) tags: Vec<Tag>,
     invocation: Invocation,
+    prefix: Prefix,
     /// The names of the known commits in sentences, by id.
     commit_names: BTreeMap<String, String>,
     pub(crate) is_stopped: bool,
@@ -127,6 +129,7 @@ impl Frame {
             tone: tone(report),
             tags: tags(report).into(),
             invocation: context.invocation(),
+            prefix: context.prefix.clone(),
             commit_names: BTreeMap::new(),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
@@ -146,7 +149,7 @@ impl Frame {
     }
 
     /// Returns a frame that reveals nothing about the cluster.
-    pub(crate) fn bare(title: &str) -> Frame {
+    pub(super) fn bare(prefix: &Prefix, title: &str) -> Frame {
         Frame {
             title: title.to_owned(),
             part: "",
@@ -156,6 +159,7 @@ impl Frame {
             tone: PLAIN,
             tags: Vec::new(),
             invocation: Invocation::default(),
+            prefix: prefix.clone(),
             commit_names: BTreeMap::new(),
             is_stopped: false,
             may_stop: false,
@@ -165,6 +169,11 @@ impl Frame {
             is_live: false,
             generation: 0,
         }
+    }
+
+    /// Returns the address of a route, below the prefixes of the request.
+    pub(crate) fn link(&self, address: impl AsRef<str>) -> String {
+        self.prefix.link(address.as_ref())
     }
 
     /// Returns a command with the options that its reader needs.

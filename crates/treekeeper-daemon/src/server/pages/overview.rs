@@ -404,9 +404,10 @@ fn forms(report: &ClusterStatus) -> impl Iterator<Item = ActionForm> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::prefix::Prefix;
 
     fn rendered(snapshot: &Snapshot) -> String {
-        let page = page(Frame::bare("x"), snapshot);
+        let page = page(Frame::bare(&Prefix::default(), "x"), snapshot);
         page.render().unwrap()
     }
 

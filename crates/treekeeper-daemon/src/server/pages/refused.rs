@@ -60,7 +60,7 @@ pub(crate) async fn for_people(
             }
             Some(caller) => Frame::new(&context, caller, "", title(status)),
             // A caller who was refused at the gate may have no read access.
-            None => Frame::bare(title(status)),
+            None => Frame::bare(&context.prefix, title(status)),
         },
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,

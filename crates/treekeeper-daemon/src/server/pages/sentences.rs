@@ -81,12 +81,13 @@ pub(super) fn hold(hold: &HoldRow) -> Phrase {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::prefix::Prefix;
 
     #[test]
     fn commits_and_times_in_a_quotation_stay_as_they_are() {
         let id = "0123456789abcdef0123456789abcdef01234567";
         let time = "2026-01-05T09:00:00Z";
-        let mut frame = Frame::bare("");
+        let mut frame = Frame::bare(&Prefix::default(), "");
         frame.commit_names.insert(id.to_owned(), "\"Tune\"".to_owned());
 
         let quoted = Phrase::quotation(&format!("{id:.12} is down at {time}"));

@@ -41,8 +41,6 @@ pub fn documents() -> Vec<(String, String)> {
         "docs/reference/solr.md",
         "docs/reference/servers.md",
         "docs/reference/tree-format.md",
-        "docs/reference/upgrading-older.md",
-        "docs/reference/upgrading.md",
     ] {
         found.push((name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
     }

@@ -60,7 +60,7 @@ enum Source {
     Repository(String),
     /// The name of a clone without a configured URL.
     Clone(String),
-    /// The cluster is new, or no configured machine has synced it since 0.10.0.
+    /// The cluster is new, or no configured machine has recorded its repository.
     Unrecorded,
     Unreadable,
 }
@@ -224,7 +224,7 @@ impl RecordedCluster {
     fn standing_of(&self, clone: &UserClone, remotes: usize) -> Standing {
         let is_sole = match (remotes, &self.source) {
             (0, Source::Repository(name)) if is_directory_of(clone, name) => return Standing::Recorded,
-            // The clone may have moved, and 0.10.0 has not recorded it.
+            // The clone may have moved, and the cluster has no record of it.
             (0, Source::Clone(_) | Source::Unrecorded) => true,
             (1, _) => self.belongs_to(clone),
             _ => false,
@@ -528,7 +528,7 @@ impl<'a> Candidates<'a> {
             defaults.branch = self.branch().map(str::to_owned);
         }
 
-        // Only a configured machine knows whether a cluster of 0.10.0 has safeguards, so no clone may claim one.
+        // Only a configured machine knows whether a cluster without a record has safeguards, so no clone may claim one.
         let may_claim = match self.cluster.source {
             Source::Clone(_) => true,
             Source::Unrecorded => self.cluster.is_new(),

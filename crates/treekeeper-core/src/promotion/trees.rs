@@ -288,7 +288,7 @@ impl Facts {
             .ledger
             .failed_trees()
             .chain(copies.map(|it| (&it.commit, it.tree.as_deref())));
-        // Ledgers of 0.3.0 kept no digests, and git may have lost a commit that left the branch.
+        // A stored verdict may have no digest, and git may have lost a commit that left the branch.
         all.filter(|(commit, tree)| tree.is_some() || self.branch.age(commit).is_some())
     }
 

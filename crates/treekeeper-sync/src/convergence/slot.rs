@@ -13,7 +13,7 @@ use treekeeper_model::{DataVersion, LiveTree, ZnodePath};
 #[serde(default)]
 pub struct Holder {
     pub host: String,
-    /// The machine and the run directory, which tell two agents of one name apart; 0.2.0 writes none.
+    /// The machine and the run directory, which tell two agents of one name apart; a stored slot may lack it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub at: String,
     /// How long the deploy takes at most, from the last write of the node on.
@@ -36,7 +36,7 @@ impl Holder {
         serde_json::from_slice(data).unwrap_or_default()
     }
 
-    /// Returns whether this host holds it: with `at`, only by the agent there or by one of 0.2.0.
+    /// Returns whether this host holds it: with `at`, only by the agent there, if the slot names one.
     pub fn is(&self, host: &str, at: Option<&str>) -> bool {
         self.host == host && at.is_none_or(|at| self.at.is_empty() || self.at == at)
     }

@@ -167,7 +167,7 @@ impl Slot {
             let request = ZkRequest::Write(Multi::of_ops(fence.into_iter().chain(change).collect()));
             match client.ask_once(&request).await? {
                 ZkReply::Applied(_) => return Ok(true),
-                // Agents of 0.2.0 need no WRITE on the directory, so it may not be granted.
+                // The directory's ACL may not grant WRITE, which only the fence needs.
                 ZkReply::Refused(_, OpFault::NoAuth) if is_fenced => may_fence = false,
                 // The ACL of another host's slot may not let us write it, so delete and recreate the slot.
                 ZkReply::Refused(_, OpFault::NoAuth) if data.is_some() && !replaces => {

@@ -186,7 +186,7 @@ impl Deployment<'_> {
 
     /// Refuses a commit that has lost all its tree files and mounts.
     fn lost_files(&self) -> Option<Blocker> {
-        // Older releases have deployed such commits.
+        // A cluster can already have such a commit, or have it in its history.
         let policy = self.policy;
         let is_known = policy.intent == Intent::Rollback
             || self.cluster.current().as_ref() == Some(&self.target.revision);

@@ -52,7 +52,7 @@ pub struct Deploying {
     pub at: String,
     /// The time limit, counted from the last write of the znode.
     pub seconds: u64,
-    /// The commit that is being deployed; agents of 0.3.0 record none.
+    /// The commit that is being deployed; a stored entry may lack it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
 }

@@ -1,6 +1,6 @@
 //! The records of the state about a rollback, and about the changes that return after one.
 //!
-//! An earlier release keeps them when it deploys another commit, so each names the commit that it belongs to.
+//! A stored state can have them from an earlier deployment, so each names the commit that it belongs to.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

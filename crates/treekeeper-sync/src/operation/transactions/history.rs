@@ -225,7 +225,7 @@ impl Assembler<'_> {
             Kind::Sync
         } else if self.operation.options.reverts.is_some() && self.progress.entry.may_record(self.cluster) {
             // A heal needs the ring of edits. Otherwise it is listed as a repair among the deployments,
-            // because release 0.2.0 reads those and does not know this kind.
+            // whose stored format has no heals.
             Kind::Heal
         } else {
             Kind::Repair

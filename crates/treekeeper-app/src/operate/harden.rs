@@ -21,9 +21,6 @@ use crate::zk::{self, OwnZnode, Session, SessionOptions, ZkError};
 /// the old ACL.
 const PASSES_MAX: usize = 4;
 
-/// The start of the warning about hosts that may be locked out.
-const LOCKOUT: &str = "each host that is online";
-
 /// The hardening of one cluster, on one session.
 pub struct Hardener<'a> {
     session: &'a Session,
@@ -139,9 +136,7 @@ impl<'a> Hardener<'a> {
         let changed = (before.missing.len() + before.differing.len()).saturating_sub(report.differing.len());
         report.changed = Some(changed);
         // Keep the warning that online hosts may lose access, which only the earlier comparison has.
-        report
-            .advice
-            .extend(before.advice.into_iter().filter(|it| it.starts_with(LOCKOUT)));
+        report.advice.extend(before.lockout);
 
         let entry = AuditEntry::new(
             &audit::new_id(),
@@ -256,15 +251,16 @@ impl<'a> Hardener<'a> {
         };
         let lockout = (!online.is_empty() && compared.differing.iter().any(is_narrowed)).then(|| {
             format!(
-                "{LOCKOUT} ({}) loses access unless its identity is among the agents; a host without access \
-                 counts as missing and cannot report a failed deploy",
+                "each host that is online ({}) loses access unless its identity is among the agents; a host \
+                 without access counts as missing and cannot report a failed deploy",
                 listed(&online, NAMED_DETAILED_MAX)
             )
         });
 
         Ok(HardeningReport {
             missing: self.directories().filter(is_missing).map(str::to_owned).collect(),
-            advice: lockout.into_iter().chain(advice).collect(),
+            advice: lockout.iter().cloned().chain(advice).collect(),
+            lockout,
             ..compared
         })
     }

@@ -27,6 +27,9 @@ pub struct HardeningReport {
     pub changed: Option<usize>,
     /// Remaining risks, such as in the ACL of `/`, which is never changed.
     pub advice: Vec<String>,
+    /// The advice that online hosts may lose access, if there is any.
+    #[serde(skip)]
+    pub lockout: Option<String>,
     /// Whether the server enforces ACLs; null if that was not checked.
     pub acls_enforced: Option<bool>,
 }
@@ -105,6 +108,7 @@ impl HardeningReport {
             differing,
             changed: None,
             advice: Vec::new(),
+            lockout: None,
             acls_enforced: None,
         }
     }

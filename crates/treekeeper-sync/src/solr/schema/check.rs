@@ -42,6 +42,8 @@ pub struct SchemaCheck {
     comparisons: Vec<Comparison>,
     /// The labels of the changes that no rule covers.
     unjudged: BTreeSet<String>,
+    /// The labels of the changed files that no comparison has read.
+    unjudged_files: Vec<String>,
     /// Whether a part of a schema is decrypted, so that findings must not quote it.
     is_secret: bool,
 }
@@ -70,6 +72,7 @@ impl SchemaCheck {
             handlers: BTreeMap::new(),
             comparisons: Vec::new(),
             unjudged: BTreeSet::new(),
+            unjudged_files: Vec::new(),
             is_secret: false,
         }
     }
@@ -124,9 +127,7 @@ impl SchemaCheck {
         if check.is_secret && !check.unjudged.is_empty() {
             check.unjudged = [ENCRYPTED.to_owned()].into();
         }
-        check
-            .unjudged
-            .extend(unjudged::of_files(versions, &users.variants(), &mut resources));
+        check.unjudged_files = unjudged::of_files(versions, &users.variants(), &mut resources);
         check
     }
 
@@ -217,12 +218,17 @@ impl SchemaCheck {
     }
 
     fn not_checked(&self) -> Option<SchemaFinding> {
-        if self.unjudged.is_empty() || self.load.as_ref().is_some_and(LoadCheck::has_written_fault) {
+        // Files come last, since a directory of templates can fill the line.
+        let labels: Vec<String> = self
+            .unjudged
+            .iter()
+            .chain(&self.unjudged_files)
+            .cloned()
+            .collect();
+        if labels.is_empty() || self.load.as_ref().is_some_and(LoadCheck::has_written_fault) {
             return None;
         }
-        // Files come last, since a directory of templates can fill the line.
-        let mut labels = Vec::from_iter(self.unjudged.clone());
-        labels.sort_by_key(|label| label.starts_with("file "));
+
         let message = format!(
             "{}: {NOT_CHECKED}: {}",
             self.configset.name(),

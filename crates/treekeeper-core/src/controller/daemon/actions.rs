@@ -3,11 +3,10 @@
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Revision, Zxid};
-use treekeeper_sync::action::{Action, ActionRequest, HealBody, RollbackBody, SyncBody};
+use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, Replica, create_own};
 use treekeeper_sync::operation::{Depth, Failure, Timestamp};
 use treekeeper_sync::reconciler::HealScope;
-use treekeeper_sync::reconciler::election::RELEASE;
 use treekeeper_sync::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_sync::remedies::Command;
 
@@ -25,7 +24,6 @@ use crate::outcome::exit::Exit;
 use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
-use crate::report::hint::Invocation;
 use crate::status::drift::Drift;
 
 /// An action that waits for the leader.
@@ -250,7 +248,7 @@ pub async fn queue<C: ClusterClient>(
     // A leader of another release might drop the action. Every release obeys an abort, by the znode's name.
     if !is_abort {
         match Replica::is_leader_of_another_release(session).await {
-            Ok(true) => return Err(other_release(stored.request.action, section)),
+            Ok(true) => return Err(Problem::other_release(stored.request.action, section)),
             // An unreadable election must not block a rollback.
             Err(error) if !C::is_denied(&error) => return Err(Problem::from(error)),
             Ok(false) | Err(_) => {}
@@ -269,39 +267,6 @@ pub async fn queue<C: ClusterClient>(
         ))),
         Err(error) => Err(Problem::from(error)),
     }
-}
-
-/// Returns the refusal to queue an action for a leader of another release, with the command that needs no leader.
-fn other_release(mut action: Action, section: Option<&str>) -> Problem {
-    // The command must name the commit that was reviewed or resolved.
-    match &mut action {
-        Action::Sync(SyncBody {
-            commit: Some(commit),
-            revision,
-            ..
-        }) => *revision = Some(commit.to_string()),
-        Action::Rollback(RollbackBody {
-            commit: Some(commit),
-            target,
-            ..
-        }) => *target = commit.to_string(),
-        _ => {}
-    }
-
-    let mut problem = Problem::refused(format!(
-        "the action was not queued: the leader runs another release than this replica ({RELEASE})"
-    ));
-    if let Some(command) = action.command_line() {
-        // The command is plain text, since the reader's options would send it to this replica again.
-        let command = section
-            .map(Invocation::of_cluster)
-            .unwrap_or_default()
-            .command(&command);
-        problem = problem.with_hint(format!(
-            "run `{command}` without --server, on a machine with the daemon's configuration"
-        ));
-    }
-    problem.with_hint("upgrade all replicas to the same release, and then try again")
 }
 
 /// Returns the outcome of an abort.

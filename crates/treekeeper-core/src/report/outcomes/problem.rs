@@ -8,8 +8,10 @@ use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::skipped::SKIPPED_PATH;
+use treekeeper_sync::action::{Action, RollbackBody, SyncBody};
 use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::HEALS_PATH;
+use treekeeper_sync::reconciler::election::RELEASE;
 use treekeeper_sync::remedies::{Command, sentences};
 
 use crate::outcome::OutcomeWord;
@@ -22,6 +24,39 @@ use crate::report::line::{Word, of_failure};
 use crate::report::reply::{Messages, Reply};
 
 impl Problem {
+    /// Returns the refusal to queue an action for a leader of another release, with the command that needs no leader.
+    pub fn other_release(mut action: Action, section: Option<&str>) -> Problem {
+        // The command must name the commit that was reviewed or resolved.
+        match &mut action {
+            Action::Sync(SyncBody {
+                commit: Some(commit),
+                revision,
+                ..
+            }) => *revision = Some(commit.to_string()),
+            Action::Rollback(RollbackBody {
+                commit: Some(commit),
+                target,
+                ..
+            }) => *target = commit.to_string(),
+            _ => {}
+        }
+
+        let mut problem = Problem::refused(format!(
+            "the action was not queued: the leader runs another release than this replica ({RELEASE})"
+        ));
+        if let Some(command) = action.command_line() {
+            // The command is plain text, since the reader's options would send it to this replica again.
+            let command = section
+                .map(Invocation::of_cluster)
+                .unwrap_or_default()
+                .command(&command);
+            problem = problem.with_hint(format!(
+                "run `{command}` without --server, on a machine with the daemon's configuration"
+            ));
+        }
+        problem.with_hint("upgrade all replicas to the same release, and then try again")
+    }
+
     /// Returns the refusal of a forced action that is older than the stop that it would override.
     pub fn stopped_later() -> Problem {
         Problem::stopped(

@@ -45,13 +45,11 @@ impl Fingerprint {
 impl FileFinding {
     /// Returns for each of `ours` whether it is missing from `earlier`. An earlier finding excuses only one of ours.
     pub fn are_new(ours: &[FileFinding], earlier: &[FileFinding]) -> Vec<bool> {
-        let keys: [fn(&FileFinding) -> (Code, u64); 2] = [
-            |it| (it.code, it.fingerprint.in_place),
-            |it| (it.code, it.fingerprint.moved),
-        ];
+        let parts: [fn(Fingerprint) -> u64; 2] = [|it| it.in_place, |it| it.moved];
         let mut is_new = vec![true; ours.len()];
         let mut unmatched = Vec::from_iter(earlier);
-        for key in keys {
+        for part in parts {
+            let key = |finding: &FileFinding| (finding.code, part(finding.fingerprint));
             let mut by_key = HashMap::<_, Vec<&FileFinding>>::new();
             for finding in unmatched {
                 by_key.entry(key(finding)).or_default().push(finding);

@@ -139,10 +139,8 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             let pending = client::edit(global, &service, job)?;
             Drift::measured_from(newest, &pending).ok_or_else(overtaken)?;
             let pending = pending.plan.unwrap_or_default();
-            let mut deployed_roots = Vec::new();
-            if !is_unmanaged {
-                deployed_roots.extend(receipt.roots.keys().map(|root| ZnodePath::root().join(root)));
-            }
+            let roots = receipt.roots.keys().map(|root| ZnodePath::root().join(root));
+            let deployed_roots = if is_unmanaged { Vec::new() } else { roots.collect() };
             changes.extend(overwritten_outside(&pending.changes, &deployed_roots));
             is_new = pending.managed > 0;
             secret.clone_from(&pending.secret);

@@ -351,10 +351,10 @@ mod tests {
     #[test]
     fn timeout_size_and_clock_checks_report_problems() {
         let seconds = Duration::from_secs;
-        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in less than 1 ms with a timeout of 20 s");
-        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3 s with a timeout of 4 s, although the requested timeout is 20 s | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer than the session timeout loses its lock");
-        insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
-        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check the servers' load");
+        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in 0s with a timeout of 20 s");
+        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3s with a timeout of 4 s, although the requested timeout is 20 s | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer than the session timeout loses its lock");
+        insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: 0s");
+        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check the servers' load");
         insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
         insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade to ZooKeeper 3.6 or newer");
         insta::assert_snapshot!(line(large_requests(524_288, Ok(false), Product::ZooKeeper)), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise jute.maxbuffer on every server");

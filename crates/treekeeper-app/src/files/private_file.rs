@@ -1,8 +1,8 @@
 //! Replaces files atomically, by default readable only by their owner, and generates random keys.
 
-use std::fs::Permissions;
+use std::fs::File;
 use std::io::Write;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use treekeeper_model::HashKey;
@@ -20,9 +20,12 @@ pub fn replace(file: &Path, bytes: &[u8]) -> std::io::Result<()> {
 /// # Errors
 /// See [`replace`].
 pub fn replace_with_mode(file: &Path, bytes: &[u8], mode: u32) -> std::io::Result<()> {
-    let mut new = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(mode))
-        .tempfile_in(directory_of(file))?;
+    if file.is_dir() {
+        return Err(std::io::Error::other("the path is a directory"));
+    }
+    // Unlike `tempfile_in`, this leaves the temporary name out of an error.
+    let create = |path: &Path| File::options().write(true).create_new(true).mode(mode).open(path);
+    let mut new = tempfile::Builder::new().make_in(directory_of(file), create)?;
     new.write_all(bytes)?;
     new.as_file().sync_all()?;
     new.persist(file)?;

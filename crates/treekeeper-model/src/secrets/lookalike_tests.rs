@@ -351,26 +351,28 @@ fn only_strong_secret_patterns_match_in_binary_data() {
 
 fn gzip(data: &[u8]) -> Vec<u8> {
     let mut writer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
-    writer.write_all(data).unwrap();
-    writer.finish().unwrap()
+    writer.write_all(data).expect("memory can be written");
+    writer.finish().expect("memory can be written")
 }
 
 fn zip(method: CompressionMethod, members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (name, data) in members {
         let options = zip::write::SimpleFileOptions::default().compression_method(method);
-        writer.start_file(*name, options).unwrap();
-        writer.write_all(data).unwrap();
+        writer.start_file(*name, options).expect("memory can be written");
+        writer.write_all(data).expect("memory can be written");
     }
-    writer.finish().unwrap().into_inner()
+    writer.finish().expect("memory can be written").into_inner()
 }
 
 fn tar(name: &str, data: &[u8]) -> Vec<u8> {
     let mut header = tar::Header::new_gnu();
     header.set_size(data.len() as u64);
     let mut writer = tar::Builder::new(Vec::new());
-    writer.append_data(&mut header, name, data).unwrap();
-    writer.into_inner().unwrap()
+    writer
+        .append_data(&mut header, name, data)
+        .expect("memory can be written");
+    writer.into_inner().expect("memory can be written")
 }
 
 #[test]
@@ -421,7 +423,14 @@ fn archived_text_is_scanned_like_a_plain_file() {
                 ]
                 .concat(),
             ),
-            ("long.tar", tar(&format!("{}{name}", "long/".repeat(40)), text)),
+            (
+                "long.tar",
+                [
+                    tar("b.bin", &binary),
+                    tar(&format!("{}{name}", "long/".repeat(40)), text),
+                ]
+                .concat(),
+            ),
             (&format!("{name}.gz"), gzip(text)),
             (&format!("{name}.gz"), [gzip(b"first\n"), gzip(text)].concat()),
             ("b.tgz", gzip(&[tar("b.bin", &binary), tar(name, text)].concat())),

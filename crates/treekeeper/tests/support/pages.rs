@@ -294,7 +294,8 @@ impl Shell {
             // `status` omits the name of a machine if it is long.
             .replace(" by ada, ", &format!(" by {ACTOR}, "));
         let names = self.names.iter();
-        let text = held_for_no_time(&names.fold(text, |text, (shown, real)| text.replace(real, shown)));
+        let text = names.fold(text, |text, (shown, real)| text.replace(real, shown));
+        let text = with_quick_syncs(&held_for_no_time(&text));
         let words = text.split_inclusive(|end: char| end.is_whitespace() || "(),;'\"`".contains(end));
         words.map(replaced_word).collect()
     }
@@ -312,11 +313,31 @@ impl Drop for Shell {
     }
 }
 
+/// Replaces the duration in each line of `history`, which follows the counts of changes.
+fn with_quick_syncs(text: &str) -> String {
+    let quick = |line: &str| {
+        let mut cells = Vec::from_iter(line.split("  "));
+        let counts = cells
+            .iter()
+            .position(|cell| cell.starts_with('+') && cell.contains(" ~"));
+        if let Some(duration) = counts.and_then(|place| cells.get_mut(place + 1)) {
+            *duration = "40ms";
+        }
+        cells.join("  ")
+    };
+    text.split_inclusive('\n').map(quick).collect()
+}
+
 /// Replaces how long the lock was held when a sync was refused.
 fn held_for_no_time(text: &str) -> String {
     let held = text.split_once(") for ");
-    match held.and_then(|(before, span)| Some((before, span.split_once(" s")?.1))) {
-        Some((before, after)) => format!("{before}) for 0 s{after}"),
+    match held.and_then(|(before, span)| {
+        Some((
+            before,
+            span.trim_start_matches(char::is_numeric).strip_prefix('s')?,
+        ))
+    }) {
+        Some((before, after)) => format!("{before}) for 0s{after}"),
         None => text.to_owned(),
     }
 }
@@ -329,8 +350,7 @@ fn replaced_word(word: &str) -> String {
     let is_time = matches!(core.len(), 20 | 24) && core.ends_with('Z') && core.as_bytes()[10] == b'T';
     let is_hex = |text: &str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_age = core
-        .strip_suffix("ms")
-        .or_else(|| core.strip_suffix(['s', 'm', 'h']))
+        .strip_suffix(['s', 'm', 'h'])
         .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()));
     let core = if is_time {
         format!(

@@ -111,16 +111,16 @@ mod tests {
     #[test]
     fn lock_break_is_suggested_only_for_a_possibly_stuck_holder() {
         let alice = r#"{"by":"alice@ops-1","pid":25339}"#;
-        insta::assert_snapshot!(said(alice, Some(7), 3), @"
-        the lock is held by alice@ops-1 (pid 25339) for 3 s
+        insta::assert_snapshot!(said(alice, Some(7), 3), @r"
+        the lock is held by alice@ops-1 (pid 25339) for 3s
         CandidateRemedy(Await)
         ");
         insta::assert_snapshot!(said(alice, Some(7), 3_000), @r#"
-        the lock is held by alice@ops-1 (pid 25339) for 50 min
+        the lock is held by alice@ops-1 (pid 25339) for 50m
         CandidateRemedy(AwaitOrBreak("/hosts-lock/a__lock__0000000001"))
         "#);
         insta::assert_snapshot!(said("web-7", Some(7), 3), @r#"
-        the lock is held by /hosts-lock/a__lock__0000000001 (session 0x7, data "web-7") for 3 s
+        the lock is held by /hosts-lock/a__lock__0000000001 (session 0x7, data "web-7") for 3s
         CandidateRemedy(AwaitOrBreak("/hosts-lock/a__lock__0000000001"))
         "#);
         insta::assert_snapshot!(said(alice, None, 90_000), @r#"

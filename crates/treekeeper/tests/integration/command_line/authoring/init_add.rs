@@ -395,6 +395,9 @@ fn secret_in_an_archive_is_reported_with_its_member() {
     tar[..18].copy_from_slice(b"conf/db.properties");
     tar[124..135].copy_from_slice(format!("{:011o}", content.len()).as_bytes());
     tar[257..262].copy_from_slice(b"ustar");
+    tar[148..156].fill(b' ');
+    let checksum: u32 = tar.iter().copied().map(u32::from).sum();
+    tar[148..155].copy_from_slice(format!("{checksum:06o}\0").as_bytes());
     tar[512..][..content.len()].copy_from_slice(content);
     fill(&fixture, &[("/app/motd", "hello")]);
     fixture.session().create("/app/bundle.tar", &tar);

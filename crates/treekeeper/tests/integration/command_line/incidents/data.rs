@@ -252,12 +252,12 @@ fn import_has_the_same_gates_as_sync() {
     lock.hold();
     assert_snapshot!(import("/x\n", &[], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for Ns
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for Ns
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();

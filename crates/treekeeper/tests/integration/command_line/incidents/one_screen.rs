@@ -176,13 +176,11 @@ fn drift_precedes_the_next_commit_unless_its_sync_spares_the_drift() {
         let settings = format!("on_drift = '{on_drift}'");
         let fixture = Fixture::synced(&[("treekeeper.toml", &settings), ("shop.zk", SHOP)]);
         fixture.run("set /shop/schema fields=9").expect(0);
-        assert_eq!(commands(&fixture)[..2], ["diff", "capture"]);
+        assert_eq!(commands(&fixture), ["diff"]);
         assert_eq!(rows(&fixture.run("status").stdout, "next").len(), 1);
 
         fixture.push_files(&[("treekeeper.toml", &settings), ("shop.zk", &tree)]);
-        let mut order = commands(&fixture);
-        order.retain(|command| command != "capture" && !command.ends_with("--repair"));
-        assert_eq!(order, expected, "{on_drift}: {tree}");
+        assert_eq!(commands(&fixture), expected, "{on_drift}: {tree}");
     }
 }
 

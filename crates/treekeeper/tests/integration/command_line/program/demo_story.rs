@@ -258,12 +258,12 @@ fn demo_output_matches_snapshot() {
        TIME [prod-2] eda45e350bd4 has passed.
        $ treekeeper fleet
        dev: Up to date at eda45e350bd4.
-         CLUSTER  STATE        COMMIT        SYNC         HEALTH
-         dev-1    ok           eda45e350bd4  synced       healthy
+         CLUSTER  STATE  COMMIT        SYNC    HEALTH
+         dev-1    ok     eda45e350bd4  synced  healthy
        
        prod: Up to date at eda45e350bd4.
-         prod-1   ok           eda45e350bd4  synced       healthy
-         prod-2   ok           eda45e350bd4  synced       healthy
+         prod-1   ok     eda45e350bd4  synced  healthy
+         prod-2   ok     eda45e350bd4  synced  healthy
        
        eda45e350bd4 "Eight workers"
 

@@ -173,14 +173,14 @@ fn sync_respects_the_gates_of_its_stage() {
     refuse_all();
     assert_snapshot!(named(&fixture.run("fleet").expect(0).stdout, &[&first]), @r#"
     dev: Up to date at A.
-      CLUSTER  STATE        COMMIT        SYNC         HEALTH
-      dev-1    ok           A  synced       healthy
+      CLUSTER  STATE    COMMIT        SYNC         HEALTH
+      dev-1    ok       A  synced       healthy
 
     prod: Waiting for approval of A.
-      prod-1   waiting      -             out-of-sync  unknown
+      prod-1   waiting  -             out-of-sync  unknown
         A is not deployed yet: stage prod requires an approval
         next: review and approve A: `treekeeper approve prod A`
-      prod-2   waiting      -             out-of-sync  unknown
+      prod-2   waiting  -             out-of-sync  unknown
         A is not deployed yet: stage prod requires an approval
         next: review and approve A: `treekeeper approve prod A`
 

@@ -263,14 +263,14 @@ fn sync_is_refused_while_the_lock_is_held() {
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for Ns
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_snapshot!(fixture.refusal(&["sync", "--force", "--lock-wait", "1"], 6), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s, even after waiting 1 s
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for Ns, even after waiting 1 s
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();
@@ -389,7 +389,7 @@ fn first_sync_blocked_by_the_lock_leaves_the_version_at_initial() {
     INFO VCS Version: <first>
     INFO ZK Version: initial
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for Ns
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_eq!(fixture.session().text("/hosts"), r#"{"version":"initial"}"#);

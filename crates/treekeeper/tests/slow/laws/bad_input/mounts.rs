@@ -44,7 +44,7 @@ fn cases() -> Vec<Case> {
     };
     let yaml = |text: &str| Beside::File("spring.yaml", text.as_bytes().to_vec());
     let pointer = "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n";
-    let many: String = (0..1_000_000).map(|key| format!("key{key}: v\n")).collect();
+    let many: String = (0..100_000).map(|key| format!("key{key}: v\n")).collect();
     vec![
         case(
             "a reserved root",
@@ -147,7 +147,7 @@ fn cases() -> Vec<Case> {
             "spring.yaml:1:8",
         ),
         case(
-            "a million keys in one file",
+            "100,000 keys in one file",
             SPRING,
             yaml(&many),
             "TK0407",

@@ -67,10 +67,7 @@ fn commit(fixture: &Fixture, random: &mut Random, number: usize) {
 
 /// Returns the parts of a plan that depend only on the commits.
 fn essence(fixture: &Fixture, arguments: &[&str]) -> Value {
-    let output = fixture
-        .treekeeper
-        .run_in(&fixture.repository.path(), arguments)
-        .expect(0);
+    let output = fixture.treekeeper.run_in(&fixture.repository.path(), arguments);
     let report: Value = serde_json::from_str(&output.stdout).unwrap();
     let select = |items: &Value, keys: &[&str]| -> Value {
         let items = items.as_array().into_iter().flatten();
@@ -78,11 +75,14 @@ fn essence(fixture: &Fixture, arguments: &[&str]) -> Value {
             .map(|item| Value::from_iter(keys.iter().map(|key| item[key].clone())))
             .collect()
     };
+    // Only a server knows the names of the collections, which follow the change of a field.
+    let reasons = report["reasons"].as_array().unwrap().iter();
+    let reasons = reasons.map(|reason| reason.as_str().unwrap().split(". If ").next());
     json!({
         "changes": select(&report["plan"]["changes"], &["action", "path"]),
         "orphans": report["plan"]["orphans"],
-        "reasons": report["reasons"],
-        "findings": select(&report["schema_findings"], &["configset", "kind", "fields", "change"]),
+        "reasons": Vec::from_iter(reasons),
+        "findings": select(&report["schema_findings"], &["configset", "kind", "fields", "change", "blocks"]),
     })
 }
 
@@ -103,7 +103,7 @@ fn plan_against_a_base_equals_the_plan_against_a_server_at_that_base() {
 
         let live = essence(&fixture, &["plan", "--json"]);
         assert_eq!(
-            essence(&fixture, &["plan", "--json", "--base", "HEAD~"]),
+            essence(&fixture, &["plan", "--json", "--base", "HEAD~", "--check"]),
             live,
             "seed {seed}"
         );

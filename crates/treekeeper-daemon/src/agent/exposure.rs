@@ -1,4 +1,4 @@
-//! Keeps a deploy from putting decrypted data into a file that all users of the host can read.
+//! Keeps a deploy or a repair from putting decrypted data into a file that all users of the host can read.
 //!
 //! Nothing here changes a mode: the application that reads the file may depend on it.
 
@@ -29,14 +29,31 @@ pub fn check(files: &[Rendered], read: &Sources, kept: &Sources) -> Result<BTree
         if has_data || !is_open(settings) {
             secret_files.insert(settings.path.clone());
         } else if file.differs() && !read.is_rolled_back {
-            return Err(Failed::new(format!(
-                "all users can read {}, which may get decrypted data; set `mode` in its [[agent.file]] \
-                 section, such as \"0640\"",
-                settings.name()
-            )));
+            return Err(refusal(settings));
         }
     }
     Ok(secret_files)
+}
+
+/// Removes the files that a repair would give their first decrypted data although others can read them, and returns
+/// the refusal of the first.
+pub fn withhold(files: &mut Vec<Rendered>, sources: &Sources) -> Option<Failed> {
+    let is_exposed = |file: &mut Rendered| {
+        !sources.is_secret_file(&file.settings)
+            && is_open(&file.settings)
+            && file.differs()
+            && file.is_secret(sources)
+    };
+    let exposed = Vec::from_iter(files.extract_if(.., is_exposed));
+    exposed.first().map(|file| refusal(&file.settings))
+}
+
+fn refusal(file: &FileSettings) -> Failed {
+    Failed::new(format!(
+        "all users can read {}, which may get decrypted data; set `mode` in its [[agent.file]] section, such \
+         as \"0640\"",
+        file.name()
+    ))
 }
 
 /// Returns whether a file would keep a mode that lets all users read it.

@@ -15,9 +15,10 @@ use treekeeper_sync::exchange::agent::Watch;
 use treekeeper_sync::exchange::{Client, Found};
 
 use super::command;
+use super::files::Rendered;
 use super::run_directory::repair_error_in;
 use super::sources::{Sources, SourcesError};
-use super::{Agent, files, rules};
+use super::{Agent, exposure, files, rules};
 
 /// How often the files are compared when no change is known.
 const PERIOD: Duration = Duration::from_secs(120);
@@ -111,7 +112,13 @@ impl Agent {
 
     /// Rewrites the files that differ from the stored subtrees, and runs the pending reloads.
     async fn repair_files(&self, convergence: &Convergence) -> Result<(), Failed> {
-        let files = files::rendered(&self.settings.files, &self.upkeep.sources)?;
+        let mut files = files::rendered(&self.settings.files, &self.upkeep.sources)?;
+        let refusal = exposure::withhold(&mut files, &self.upkeep.sources);
+        self.install_repairs(files, convergence).await?;
+        refusal.map_or(Ok(()), Err)
+    }
+
+    async fn install_repairs(&self, files: Vec<Rendered>, convergence: &Convergence) -> Result<(), Failed> {
         let wrong = files.iter().filter(|file| file.differs());
         let wrong: Vec<String> = wrong.map(|file| file.settings.name()).collect();
         let directory = self.directory.path().to_owned();

@@ -32,7 +32,7 @@ pub struct Sources {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_files: Option<BTreeSet<PathBuf>>,
     /// The subtrees with decrypted data as they would be without it, as far as that is known.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub blanked: BTreeMap<ZnodePath, Subtree>,
     /// Whether a rollback has chosen the tree.
     #[serde(skip)]
@@ -152,7 +152,7 @@ impl Sources {
                 Some(known) if !has_moved => Ok(FoundSubtree {
                     subtree: known.clone(),
                     is_secret: self.holds_plaintext(&file.from),
-                    blanked: None,
+                    blanked: self.blanked.get(&file.from).cloned(),
                 }),
                 _ => subtree(session, &file.from, decrypted.as_ref()).await?,
             };

@@ -136,3 +136,26 @@ fn template_that_uses_no_decrypted_data_needs_no_mode() {
     once(&web, 0);
     assert_eq!(file(&web), "644 81");
 }
+
+#[test]
+fn repair_puts_no_decrypted_data_into_a_newly_configured_open_file() {
+    let template = format!("{FILE}template = 'HOME/port.jinja'\n");
+    let (fixture, web) = deployed(&template);
+    sync_secret(&fixture, "81", "one");
+    once(&web, 0);
+
+    let other = web.file("other.json", "{}");
+    fs::set_permissions(other, fs::Permissions::from_mode(0o644)).unwrap();
+    let added = FILE.replace("app.json", "other.json");
+    let keys = format!("[agent]\nhost = 'web-1'\nrun_directory = 'HOME/run'\n{template}{added}");
+    web.configure(&keys.replace("HOME", &web.home().display().to_string()));
+    fs::write(web.home().join("app.json"), "edited").unwrap();
+
+    let said = web.run(&["agent", "--once"]).stderr;
+    assert!(
+        said.contains("other.json, which may get decrypted data"),
+        "{said}"
+    );
+    assert_eq!(text(&web, "other.json"), "{}");
+    assert_eq!(file(&web), "644 81");
+}

@@ -25,7 +25,7 @@ const MODE: u32 = 0o644;
 pub(super) struct RepositoryFile {
     pub path: PathBuf,
     /// `None` if the file does not exist.
-    bytes: Option<Vec<u8>>,
+    pub bytes: Option<Vec<u8>>,
     pub settings: RepositorySettings,
 }
 

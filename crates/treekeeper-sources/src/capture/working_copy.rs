@@ -45,12 +45,16 @@ impl WorkingCopy {
 
     /// Returns whether a file is outside the last layer.
     pub(super) fn is_in_lower_layer(&self, file: &str) -> bool {
+        self.layer_of(file) != self.layers.last()
+    }
+
+    /// Returns the innermost layer whose directory has a file.
+    pub fn layer_of(&self, file: &str) -> Option<&String> {
         let holders = self
             .layers
             .iter()
             .filter(|layer| *layer == "." || file.starts_with(&format!("{layer}/")));
-        let innermost = holders.max_by_key(|layer| if *layer == "." { 0 } else { layer.len() });
-        innermost != self.layers.last()
+        holders.max_by_key(|layer| if *layer == "." { 0 } else { layer.len() })
     }
 
     /// Returns the desired tree of the working copy, with these files in place of its own.

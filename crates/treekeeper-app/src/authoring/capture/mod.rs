@@ -2,14 +2,17 @@
 //!
 //! The core decides which edits express the drift. Nothing here writes to ZooKeeper, to git's index or to a commit.
 
+mod acl_rules;
 mod read;
 mod write;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_core::status::drift::Compared;
+use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
@@ -20,6 +23,7 @@ use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::Change;
 
 use crate::git::{self, ReadLimits};
+use crate::inspect::acls::{known_identities, live_acls};
 use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::zk::{self, ReadMethod, Session};
@@ -36,6 +40,15 @@ pub enum Writing {
 pub enum Winner {
     WorkingCopy,
     Live,
+}
+
+/// The drift that a capture writes down.
+pub struct LiveDrift {
+    /// Sorted by path.
+    pub znodes: Vec<DriftedZnode>,
+    /// The ACLs of the znodes that the deployed commit lacks, and of their parents.
+    acls: LiveAcls,
+    identities: KnownIdentities,
 }
 
 /// A clone of the repository, with the settings that locate the deployed commit's files in it.
@@ -67,11 +80,15 @@ pub fn top_of_clone() -> Result<PathBuf, Problem> {
     })
 }
 
-/// Returns the drift that these changes would repair, with the live data of the znodes that they delete, by path.
+/// Returns the drift that these changes would repair, with the live data of the znodes that they delete.
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn drifted(session: &Session, changes: &[Change]) -> Result<Vec<DriftedZnode>, Problem> {
+pub async fn drifted(
+    session: &Session,
+    changes: &[Change],
+    principals: BTreeMap<String, Vec<Identity>>,
+) -> Result<LiveDrift, Problem> {
     let extra = changes.iter().filter(|change| change.data().is_none());
     let scope = Scope::new(Vec::new(), extra.map(|change| change.path().clone()).collect());
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
@@ -89,7 +106,12 @@ pub async fn drifted(session: &Session, changes: &[Change]) -> Result<Vec<Drifte
         Some((path.clone(), DriftedZnode { path, deployed, live }))
     };
     let by_path: BTreeMap<ZnodePath, DriftedZnode> = changes.iter().filter_map(drifted).collect();
-    Ok(by_path.into_values().collect())
+    let created = by_path.values().filter(|znode| znode.deployed.is_none());
+    Ok(LiveDrift {
+        acls: live_acls(session, created.map(|znode| znode.path.clone()).collect()).await?,
+        identities: known_identities(session, principals).await?,
+        znodes: by_path.into_values().collect(),
+    })
 }
 
 impl Checkout {
@@ -134,7 +156,7 @@ impl Checkout {
     /// Fails if files can't be read or written, or were modified concurrently.
     pub fn capture(
         &self,
-        drift: &[DriftedZnode],
+        drift: &LiveDrift,
         named: &[ZnodePath],
         secret: &SecretPaths,
         writing: Writing,
@@ -142,7 +164,7 @@ impl Checkout {
         before_writing: impl FnOnce(),
     ) -> Result<Result<CaptureReport, Vec<Diagnostic>>, Problem> {
         let base = self.top.join(&self.directory);
-        let copy = match read::working_copy(&base, &self.layers, &self.rules, secret, &self.limits)? {
+        let mut copy = match read::working_copy(&base, &self.layers, &self.rules, secret, &self.limits)? {
             Ok(copy) => copy,
             Err(found) => return Ok(Err(found)),
         };
@@ -160,10 +182,11 @@ impl Checkout {
             SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
         };
 
-        let capture = match edits(&copy, drift, named, winner, &mut read_deployed) {
+        let mut capture = match edits(&copy, &drift.znodes, named, winner, &mut read_deployed) {
             Ok(capture) => capture,
             Err(found) => return Ok(Err(found)),
         };
+        acl_rules::add(&mut capture, &mut copy, &base, &drift.acls, &drift.identities)?;
 
         // The command line defers signals from here on, so that they do not interrupt the writes.
         before_writing();
@@ -171,7 +194,12 @@ impl Checkout {
             write::files(&base, &copy.files, &capture.files)?;
         }
 
-        let mut report = CaptureReport::new(&capture, drift, &self.directory, self.deployed.revision.clone());
+        let mut report = CaptureReport::new(
+            &capture,
+            &drift.znodes,
+            &self.directory,
+            self.deployed.revision.clone(),
+        );
         report.dry_run = writing == Writing::Nothing;
         // Flag the files that git ignores, because a commit would leave them out.
         let written = report.files.iter().filter(|it| !it.deleted);

@@ -89,11 +89,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let paths: Vec<ZnodePath> = paths.collect::<Result<_, _>>()?;
     let top = capture::top_of_clone()?;
     let repository = settings.repository()?;
-    let deployed = || {
-        block_on(on_session(&connection, async |session| {
-            status::deployed(session).await
-        }))
-    };
+    let deployed = || block_on(on_session(&connection, status::deployed));
     let mut compared = deployed()?;
 
     // The drift is the plan that would restore the deployed commit.
@@ -165,10 +161,11 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     }
 
     // A plan lacks the data of the znodes that it would delete, so read them now.
+    let principals = settings.principals().unwrap_or_default();
     let drift = block_on(on_session(&connection, async |session| {
-        capture::drifted(session, &changes).await
+        capture::drifted(session, &changes, principals).await
     }))?;
-    if !drift.is_empty() {
+    if !drift.znodes.is_empty() {
         warn_of_missing_commit(&top, compared.revision.as_str());
     }
 

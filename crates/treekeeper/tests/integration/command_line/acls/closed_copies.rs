@@ -283,3 +283,30 @@ fn import_writes_marked_data_only_to_closed_znodes() {
     import(&target, &text, "", 0);
     assert_eq!(target.keeper().text("/shop/signing"), r#"{"n":2}"#);
 }
+
+#[test]
+fn captured_znode_reaches_another_cluster_closed() {
+    let source = shop("/nothing", &[]);
+    adopt(&source, ADOPTIONS[1]);
+    source.transcript("sync", 0);
+    for znode in ["/shop/open/new", "/shop/new", "/shop/new/below"] {
+        source.session().create(znode, br#"{"n":2}"#);
+    }
+    for znode in ["/shop/new", "/shop/new/below"] {
+        close(
+            &source,
+            znode,
+            &[("keeper", Permissions::ALL), ("solr", Permissions::READ)],
+        );
+    }
+
+    let settings = adopt(&source, "capture");
+    assert_eq!(settings.matches("[[acl.rule]]").count(), 1, "{settings}");
+    assert_eq!(adopt(&source, "capture"), settings);
+    source.transcript("sync", 0);
+
+    let target = sync_elsewhere(&source, 0);
+    assert_eq!(target.acl("/shop/new/below"), "keeper:cdrwa solr:r v0");
+    assert!(!is_readable_by_anyone(&target, "/shop/new"));
+    assert!(is_readable_by_anyone(&target, "/shop/open/new"));
+}

@@ -71,20 +71,6 @@ impl Attempt {
         }
     }
 
-    /// Removes the messages that can quote the data of znodes.
-    pub(super) fn remove_data(&mut self) {
-        for blocker in &mut self.blockers {
-            let lines = match blocker {
-                Blocker::Conflict(conflicts) => std::mem::take(&mut conflicts.sides),
-                // The command has read the plan.
-                Blocker::Vetoed { output, .. } => std::mem::take(output),
-                _ => continue,
-            };
-            let lines = Vec::from_iter(lines.into_iter().map(Phrase::from));
-            self.reasons.retain(|reason| !lines.contains(reason));
-        }
-    }
-
     /// Returns whether a gate has refused it, or would.
     pub fn is_gated(&self) -> bool {
         !self.blockers.is_empty()

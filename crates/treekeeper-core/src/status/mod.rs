@@ -13,6 +13,7 @@ pub mod owed;
 mod parts;
 pub mod reading;
 mod table;
+mod without_data;
 
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
+pub(crate) use without_data::WITHHELD;
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
@@ -59,17 +61,6 @@ impl ClusterStatus {
             conditions: evaluate::conditions(&known),
             known: Arc::new(known),
         }
-    }
-
-    /// Returns the status without the values that its refusals quote, for a reader who may not see the data of znodes.
-    #[must_use]
-    pub fn without_data(&self) -> ClusterStatus {
-        self.amended(|known| {
-            let rollback = known.rollback.iter_mut().map(|plan| &mut plan.attempt);
-            for attempt in known.poll.iter_mut().chain(rollback) {
-                Arc::make_mut(attempt).remove_data();
-            }
-        })
     }
 
     /// Returns the next steps, the safest first.

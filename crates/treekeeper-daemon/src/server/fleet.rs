@@ -141,9 +141,9 @@ impl Caller {
 impl RequestContext {
     /// Resolves an id, a tag or a branch to a commit, and returns it with facts that include it.
     pub(super) async fn followed(&self, revision: &str) -> Result<(Revision, Facts), Problem> {
-        check_stages(&self.fleet.promoter.facts().stages)?;
+        check_stages(&self.fleet.facts().stages)?;
         let (commit, ()) = tokio::join!(self.fleet.resolve(revision), self.fleet.refresh_stopped());
-        Ok((commit?, self.fleet.promoter.facts()))
+        Ok((commit?, self.fleet.facts()))
     }
 
     /// Returns the view of the stages in which the caller has a role.
@@ -164,7 +164,7 @@ impl RequestContext {
         planned: &PlanParams,
     ) -> Result<(Option<Revision>, FleetPlan), Problem> {
         if let Some(stage) = &planned.stage {
-            let facts = self.fleet.promoter.facts();
+            let facts = self.fleet.facts();
             self.permits(
                 caller,
                 &facts,
@@ -201,7 +201,7 @@ impl RequestContext {
             },
         };
 
-        let facts = self.fleet.promoter.facts();
+        let facts = self.fleet.facts();
         let request = match (planned.grant, planned.stage.as_deref(), &planned.commit) {
             (Some(action), stage @ Some(_), Some(commit)) => {
                 let request = UnresolvedCommitRequest {
@@ -219,7 +219,7 @@ impl RequestContext {
 
         // The preview of an approval or a promotion also tells whether it would be refused.
         if let Some(request) = request {
-            let facts = self.fleet.promoter.facts();
+            let facts = self.fleet.facts();
             plan.refusal = ruling(&request, &facts)
                 .err()
                 .map(|problem| problem.message().to_owned());
@@ -237,7 +237,7 @@ impl RequestContext {
     ) -> Result<Submitted, Problem> {
         let role = request.action.role();
         let reason = request.reason.as_deref();
-        let facts = self.fleet.promoter.facts();
+        let facts = self.fleet.facts();
         check_reason(requested.action, reason)?;
         if let Some(stage) = requested.stage {
             self.permits(caller, &facts, Some(stage_named(&facts.stages, stage)?), role)?;
@@ -248,7 +248,7 @@ impl RequestContext {
         self.fleet.commit(requested.commit).await?;
 
         // Take the facts again, because they may have changed while the commit was looked up.
-        let facts = self.fleet.promoter.facts();
+        let facts = self.fleet.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(caller, &facts, &resolved, role)?;
         let entry = self.fleet.grant(resolved, facts).await?;
@@ -267,7 +267,7 @@ impl RequestContext {
         kind: ActionKind,
         mut body: Map<String, Value>,
     ) -> Result<FleetActionReport, Problem> {
-        let facts = self.fleet.promoter.facts();
+        let facts = self.fleet.facts();
         let stage = match (body.remove("stage"), body.remove("all")) {
             (Some(Value::String(stage)), None) => Some(stage_named(&facts.stages, &stage)?),
             (None, Some(Value::Bool(true))) => None,

@@ -207,7 +207,7 @@ async fn measured(
         .clusters()
         .iter()
         .filter(|cluster| caller.sees(cluster.stage.as_deref()));
-    let facts = context.fleet.promoter.facts();
+    let facts = context.fleet.facts();
     let mut backlogs = context.fleet.promoter.backlogs();
     backlogs.retain(|stage, _| caller.sees(Some(stage)));
 

@@ -4,6 +4,7 @@
 
 use treekeeper_app::service::Query;
 use treekeeper_app::{Kind, Problem};
+use treekeeper_core::promotion::Facts;
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_sync::operation::Failure;
 
@@ -31,6 +32,14 @@ impl Disclosure {
         match self {
             Disclosure::Everything => status,
             Disclosure::StatusOnly => status.without_data(),
+        }
+    }
+
+    /// Returns the facts of the stages as they may be shown.
+    pub fn of_facts(self, facts: Facts) -> Facts {
+        match self {
+            Disclosure::Everything => facts,
+            Disclosure::StatusOnly => facts.without_data(),
         }
     }
 

@@ -120,6 +120,12 @@ impl Fleet {
         let _ = tokio::time::timeout(REFRESH_MAX, join_all(refreshes)).await;
     }
 
+    /// Returns the facts of the stages as the server may show them.
+    pub fn facts(&self) -> Facts {
+        // All clusters have the same limit.
+        self.clusters[0].handle.disclosure.of_facts(self.promoter.facts())
+    }
+
     /// Returns the view of all clusters.
     pub fn report(&self) -> FleetReport {
         let statuses = self
@@ -127,7 +133,7 @@ impl Fleet {
             .iter()
             .map(|it| (it.name.clone(), it.handle.snapshot().report));
         let statuses: BTreeMap<_, _> = statuses.collect();
-        let facts = self.promoter.facts();
+        let facts = self.facts();
 
         let failures = self
             .sources

@@ -381,6 +381,7 @@ impl Sources {
                     plan.warn(warning);
                 }
             }
+            Answer::History(report, _) if self.disclosure == Disclosure::StatusOnly => report.remove_data(),
             Answer::Status(fresh) => {
                 let published = Arc::clone(&self.snapshot.borrow().report.known);
                 let status = fresh.status.amended(|known| {

@@ -170,6 +170,16 @@ impl HistoryReport {
         (!self.deployments.is_empty()).then(|| self.table(commits, reader))
     }
 
+    /// Removes the reasons why reloads and commands have failed, which can quote the data of znodes.
+    pub fn remove_data(&mut self) {
+        for deployment in &mut self.deployments {
+            if let Deployment::Known(known) = deployment {
+                let failure = format!("a reload or a command failed; {}", crate::status::WITHHELD);
+                known.failures.fill(failure);
+            }
+        }
+    }
+
     /// Returns the table of deployments, followed by notes on failures and backups.
     fn table(&self, commits: &Commits, reader: &Invocation) -> String {
         let known = self.deployments.iter().filter_map(|deployment| match deployment {

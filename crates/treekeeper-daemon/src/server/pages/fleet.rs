@@ -60,10 +60,10 @@ pub(crate) async fn fleet(
     Extension(caller): Extension<Caller>,
 ) -> Response {
     // The table has the newest commits, and older ones that clusters run or would roll back to.
-    let rows = rows(&context.fleet.promoter.facts());
+    let rows = rows(&context.fleet.facts());
     let known = commit::read(&context, mentioned(&context, &rows)).await;
     let report = context.fleet_report(&caller);
-    let facts = context.fleet.promoter.facts();
+    let facts = context.fleet.facts();
     let offers = Offers::new(&context, &caller, &facts);
 
     let frame = Frame::new(&context, &caller, "/fleet", "Fleet")

@@ -95,7 +95,7 @@ async fn page(
         None
     };
 
-    let facts = context.fleet.promoter.facts();
+    let facts = context.fleet.facts();
     let role = form.kind.role();
     let named = subject.stage.as_ref();
     let stage = named.map(|name| stage_named(&facts.stages, name)).transpose()?;

@@ -170,6 +170,59 @@ fn failed_commit_is_shown_without_its_differences() {
     open_commands(&fixture, &address);
 }
 
+/// Deploys a commit on which a program fails and prints the data, and reads every route.
+fn output_is_withheld(settings: &str, failure: &str) {
+    let fixture = Fixture::builder().logins("").build();
+    fixture.commit_tree(&tree("nobody"));
+    fixture.said(&["sync"]);
+    let run = format!("['sh', '-c', 'echo {DATA} >&2; exit 1']");
+    fixture.configure_login("keeper", &settings.replace("RUN", &run));
+    fixture.commit_tree(&tree("somebody"));
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    wait(failure, || {
+        let status = state(&address).to_string();
+        status.contains("only with a token") && status.contains(failure)
+    });
+
+    assert!(fixture.run("status --json").stdout.contains(DATA));
+    open_routes(&address);
+    open_commands(&fixture, &address);
+}
+
+#[test]
+fn output_of_a_health_check_needs_a_token() {
+    for response in ["report", "stop", "rollback"] {
+        let health =
+            format!("[health]\nrun = RUN\nevery = '100ms'\nfailures = 1\non_failure = '{response}'\n");
+        output_is_withheld(&health, "\"failed\"");
+    }
+}
+
+#[test]
+fn output_of_a_command_needs_a_token() {
+    for is_required in [false, true] {
+        let command = format!("[[after_sync]]\npaths = ['/app']\nrun = RUN\nrequired = {is_required}\n");
+        output_is_withheld(&command, "\"step\"");
+    }
+}
+
+#[test]
+fn output_of_an_agent_needs_a_token() {
+    let fixture = Fixture::builder().logins("").build();
+    fixture.commit_tree(&tree("nobody"));
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    wait("the deployment", || state(&address)["state"] == "ok");
+
+    let host = format!(r#"{{"error":"a check failed","error_tail":"{DATA}","repair_error":"{DATA}"}}"#);
+    fixture.keeper().create("/hosts/web-1", host.as_bytes());
+    wait("the host", || {
+        state(&address).to_string().contains("a check failed")
+    });
+    assert!(fixture.run("status -v").stdout.contains(DATA));
+    open_routes(&address);
+    open_commands(&fixture, &address);
+}
+
 #[test]
 fn credentials_of_one_cluster_close_all_clusters() {
     let fixture = Fixture::builder().clusters(&["open", "closed"]).build();

@@ -67,6 +67,25 @@ pub(super) fn of_type(field_type: &Element) -> Vec<String> {
         .collect()
 }
 
+/// Returns a cause for each switch that is meant to be on, but is off because Solr takes only `true` for true.
+pub(super) fn misread_switches(element: &Element) -> Vec<String> {
+    let is_switch = |name: &str| {
+        PROPERTIES.contains(&name) && !["name", "docValuesFormat", "postingsFormat"].contains(&name)
+    };
+    let mut causes = Vec::new();
+    for (name, value) in &element.attributes {
+        let word = value.trim().to_ascii_lowercase();
+        let means_true = word.starts_with('t') || ["1", "on", "y", "yes"].contains(&word.as_str());
+        let is_misread = means_true && !value.eq_ignore_ascii_case("true");
+        if is_misread && is_switch(name) && !element.variables.contains_key(name) {
+            causes.push(format!(
+                "defined with {name}=\"{value}\", which means false; write \"true\""
+            ));
+        }
+    }
+    causes
+}
+
 /// Returns the attributes that a class adds; `None` if they depend on Solr's version or on a library.
 fn own_attributes(class: &str, family: Family) -> Option<Vec<&'static str>> {
     Some(match family {

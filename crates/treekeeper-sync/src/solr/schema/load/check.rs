@@ -7,7 +7,7 @@ use treekeeper_model::{
     Affected, DesiredTree, FileFinding, Fingerprint, Phrase, ZnodePath, listed, printable,
 };
 
-use super::{Faults, Inspection};
+use super::{Faults, Inspection, UsedConfigset};
 use crate::solr::configsets::ConfigsetUsers;
 use crate::solr::documents::Documents;
 use crate::solr::rules::CheckRules;
@@ -41,13 +41,18 @@ impl LoadCheck {
         users: &ConfigsetUsers,
         rules: &CheckRules<'_>,
     ) -> Option<LoadCheck> {
-        let is_removed = FileSet::of_desired(rules.desired?, configset).0.is_empty();
+        let desired = rules.desired?;
+        let is_removed = FileSet::of_desired(desired, configset).0.is_empty();
         let files = live.files.0.keys().chain(planned.files.0.keys());
         let secret = files.filter(|file| rules.secret.has(&path_of(configset, file)));
         let inspection = Inspection {
             variants: users.variants(),
             secret: secret.cloned().collect(),
             is_removable: is_removed || rules.allows_removal(configset),
+            in_use: (!users.collections.is_empty()).then(|| UsedConfigset {
+                path: configset.clone(),
+                ownership: desired.ownership.clone(),
+            }),
         };
 
         let Faults(found) = inspection.faults(planned, live);

@@ -12,6 +12,7 @@ mod values;
 use std::collections::BTreeSet;
 use std::ptr;
 
+use treekeeper_model::{Ownership, ZnodePath};
 use treekeeper_sources::document::entities::resolve;
 use treekeeper_sources::document::{Document, Format, has_unknown_encoding};
 
@@ -42,6 +43,15 @@ struct Inspection {
     secret: BTreeSet<String>,
     /// Whether the configuration and the schema may be deleted.
     is_removable: bool,
+    /// `None` unless a collection uses the configset, so that its files are complete and were read from the cluster.
+    in_use: Option<UsedConfigset>,
+}
+
+/// A configset whose live files are all known, except those that are ignored.
+#[derive(Debug)]
+struct UsedConfigset {
+    path: ZnodePath,
+    ownership: Ownership,
 }
 
 /// The faults of one version of a configset.
@@ -58,7 +68,7 @@ impl Faults {
 }
 
 impl Inspection {
-    /// Returns the faults of a version. A missing file is a fault only if the `live` version has it.
+    /// Returns the faults of a version. A missing file is a fault if the `live` version has it, or certainly lacks it.
     fn faults(&self, documents: &Documents, live: &Documents) -> Faults {
         let mut found = BTreeSet::new();
         for own in &self.variants {
@@ -76,10 +86,12 @@ impl Inspection {
             if self.is_readable(schema) {
                 found.extend(self.of_document(documents, config.schema_file()));
                 found.extend(self.of_word_lists(schema, documents));
-                found.extend(unknown_attributes(schema));
+                found.extend(of_attributes(schema));
                 contradictions.extend(of_schema(schema, documents));
                 let missing = contradictions::missing_files(schema, documents).into_iter();
-                contradictions.extend(missing.filter(|it| live.has(&it.fault.subject)));
+                contradictions.extend(
+                    missing.filter(|it| live.has(&it.fault.subject) || self.would_see(&it.fault.subject)),
+                );
             }
 
             // A node can set a `${property}` to another value than its default.
@@ -89,6 +101,14 @@ impl Inspection {
             found.extend(certain.map(|it| it.fault));
         }
         Faults(found)
+    }
+
+    /// Returns whether a file would be among the live ones if the cluster had it.
+    fn would_see(&self, file: &str) -> bool {
+        self.in_use.as_ref().is_some_and(|configset| {
+            let path = ZnodePath::parse(&format!("{}/{file}", configset.path.as_str()));
+            path.is_ok_and(|path| !configset.ownership.ignores(&path))
+        })
     }
 
     fn is_readable(&self, xml: &Xml) -> bool {
@@ -214,8 +234,8 @@ fn of_config<'a>(config: &SolrConfig<'a>) -> Vec<Contradiction<'a>> {
     found
 }
 
-/// Returns the faults in the names of attributes, which no `${property}` can change.
-fn unknown_attributes(schema: &Xml) -> Vec<SchemaChange> {
+/// Returns the faults in attributes that no `${property}` can change.
+fn of_attributes(schema: &Xml) -> Vec<SchemaChange> {
     let mut found = Vec::new();
     for element in read_by_solr(schema) {
         let causes = match element.name.as_str() {
@@ -225,6 +245,9 @@ fn unknown_attributes(schema: &Xml) -> Vec<SchemaChange> {
         };
         for cause in causes {
             found.push(SchemaChange::new(Effect::FailsToLoad, element.key(), cause));
+        }
+        for cause in attributes::misread_switches(element) {
+            found.push(SchemaChange::new(Effect::MisreadsFile, element.key(), cause));
         }
     }
     found

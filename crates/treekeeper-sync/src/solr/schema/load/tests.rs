@@ -20,6 +20,7 @@ fn faults(live: &[(&str, &[u8])], planned: &[(&str, &[u8])]) -> String {
         variants: [OwnFiles::default()].into(),
         secret: ["secret.txt".to_owned()].into(),
         is_removable: false,
+        in_use: None,
     };
     let Faults(found) = inspection.faults(&documents(planned), &documents(live));
     let line = |it: &SchemaChange| format!("{:?}: {}: {}\n", it.effect, it.subject, it.cause);
@@ -143,6 +144,18 @@ fn unknown_attributes_are_faults_with_their_right_spelling() {
     FailsToLoad: *_b: defined with the unknown attribute shelf
     FailsToLoad: b: not a number such as 0.5
     ");
+}
+
+#[test]
+fn switch_that_is_meant_to_be_on_must_say_true() {
+    let text = schema(
+        "<field name='a' type='key' stored='ture'/><dynamicField name='*_b' type='key' indexed='yes'/>\
+         <field name='tags' type='key' stored='TRUE' indexed='no' required='${needed:yes}' default='t'/>",
+    );
+    assert_snapshot!(faults(&[], &[("schema.xml", text.as_bytes())]), @r#"
+    MisreadsFile: *_b: defined with indexed="yes", which means false; write "true"
+    MisreadsFile: a: defined with stored="ture", which means false; write "true"
+    "#);
 }
 
 #[test]

@@ -161,3 +161,23 @@ fn forcing_a_fault_does_not_allow_a_broken_index() {
     commit(&shop, &[("c/shop/managed-schema.xml", &both)]);
     assert!(shop.said("sync --force", 3).contains("refused[TK1031]"));
 }
+
+#[test]
+fn schema_in_use_cannot_name_a_file_that_the_cluster_lacks() {
+    let shop = without_solr();
+    let schema = SCHEMA.replace("synonyms.txt", "synonym.txt");
+    let schema = ("c/shop/managed-schema.xml", schema.as_str());
+    commit(&shop, &[schema]);
+    assert!(
+        shop.said("sync", 3)
+            .contains("refused[TK1035]: synonym.txt: not in the configset")
+    );
+
+    // Another program may own the file.
+    let settings = format!("ownership.ignore = ['/configs/shop/synonym.txt']\n{MOUNT}");
+    shop.fixture
+        .session()
+        .create("/configs/shop/synonym.txt", b"tv, television\n");
+    commit(&shop, &[schema, ("treekeeper.toml", &settings)]);
+    shop.run("sync").expect(0);
+}

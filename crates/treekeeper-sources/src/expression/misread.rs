@@ -119,10 +119,11 @@ fn misread_numbers(expression: &str, run: Range<usize>) -> Vec<MisreadPart> {
         span: start..start + text.len(),
     };
 
-    // In brackets, `1,05` is more likely a list than a fraction.
-    let is_fraction = before.trim_end_matches('-').is_empty() && has_decimal_comma(text);
+    // In brackets, `1,05` and `1,500` are more likely lists than numbers.
+    let is_bare = before.trim_end_matches('-').is_empty();
+    let is_fraction = is_bare && has_decimal_comma(text);
     let has_padded_group = text.split(',').skip(1).any(|group| group.starts_with('0'));
-    if is_fraction || (has_thousands(text) && has_padded_group) {
+    if is_fraction || (has_thousands(text) && (has_padded_group || (is_bare && is_unlikely_list(text)))) {
         return vec![part(MisreadKind::GroupedNumber, run.start, text)];
     }
 
@@ -163,7 +164,17 @@ fn has_thousands(text: &str) -> bool {
             .all(|group| group.len() == 3 && is_digits(group))
 }
 
-/// Returns whether a text is a fraction such as `0,05`, whose second part nobody would write as a list's item.
+/// Returns whether groups of three digits follow an item that is too short to be of their kind, unlike in `80,443`.
+fn is_unlikely_list(text: &str) -> bool {
+    let groups = text.matches(',').count();
+    match text.find(',') {
+        Some(1) => true,
+        Some(2) => groups > 1,
+        _ => false,
+    }
+}
+
+/// Returns whether a text is a fraction such as `0,05`, whose second part is padded unlike its first.
 fn has_decimal_comma(text: &str) -> bool {
     text.split_once(',').is_some_and(|(whole, fraction)| {
         let is_padded = |digits: &str| digits.len() > 1 && digits.starts_with('0');
@@ -193,7 +204,7 @@ fn is_dashed_text(text: &str) -> bool {
     };
     let is_padded = parts.iter().any(|part| part.len() > 1 && part.starts_with('0'));
     let is_month = (1900..=2100).contains(first) && matches!(others, [1..=12]);
-    // Nobody writes a negative number as such a subtraction.
+    // A subtraction with a negative result is more likely a range.
     let is_negative = *first > 0 && others.iter().any(|other| other > first);
     !others.is_empty() && (is_padded || is_month || is_negative)
 }
@@ -262,6 +273,8 @@ mod tests {
             "1,000",
             "-12,500,000",
             "[1,000.50, 2,050]",
+            "1,500",
+            "12,345,678",
             "0,05",
             r"'caf\u00e9'",
             r#"['é', b"\\\U0001F600"]"#,
@@ -280,6 +293,8 @@ mod tests {
         "1,000": write 1000
         "-12,500,000": write 12500000
         "[1,000.50, 2,050]": write 1000.50, write 2050
+        "1,500": write 1500
+        "12,345,678": write 12345678
         "0,05": write 0.05
         "'caf\\u00e9'": write u'\u00e9', or the character itself
         "['é', b\"\\\\\\U0001F600\"]": write u'\U0001F600', or the character itself
@@ -303,6 +318,8 @@ mod tests {
             "1e-05",
             "0x10-100",
             "80,443",
+            "200,404,500",
+            "[1,500]",
             "[1,0]",
             "[10,05]",
             "0644,0755",

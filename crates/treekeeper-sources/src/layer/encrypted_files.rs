@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, listed, printable};
+use treekeeper_model::{DesiredTree, FileFinding, listed, printable};
 
 use super::encrypted_rule::EncryptedFiles;
 use super::leaves::leaves_within;
@@ -77,8 +77,8 @@ impl EncryptedFiles {
         )
     }
 
-    /// Returns the keys of a plaintext. No error names a key: the file may be any secret that a committer has moved
-    /// here.
+    /// Returns the keys of a plaintext, and its findings. No message names a key: the file may be any secret that a
+    /// committer has moved here.
     pub(super) fn checked_leaves(
         &self,
         declared: &DeclaredMount,
@@ -86,7 +86,7 @@ impl EncryptedFiles {
         destination: &Destination,
         limits: &LayerLimits,
         budget: &Budget,
-    ) -> Result<Vec<Leaf>, Box<Diagnostic>> {
+    ) -> Result<(Vec<Leaf>, Vec<FileFinding>), Box<Diagnostic>> {
         let file = &declared.mount.from;
         let at = &declared.mount.at;
         let source = Arc::new(SourceFile {
@@ -129,10 +129,18 @@ impl EncryptedFiles {
 
         // Every key must become a znode that is allowed to hold this decryption program's plaintext.
         let is_allowed = |leaf: &Leaf| destination.paths.iter().any(|glob| glob.matches(&leaf.znode(at)));
-        if found.leaves.iter().all(is_allowed) {
-            Ok(found.leaves)
-        } else {
-            Err(Box::new(self.not_allowed(file, &format!("a znode below {at}"))))
+        if !found.leaves.iter().all(is_allowed) {
+            return Err(Box::new(self.not_allowed(file, &format!("a znode below {at}"))));
         }
+
+        let mut misreadings = found.misreadings;
+        for finding in &mut misreadings {
+            let code = finding.code;
+            finding.message = format!(
+                "the plaintext of {} would be misread; validate a decrypted copy [{code}]",
+                printable(file)
+            );
+        }
+        Ok((found.leaves, misreadings))
     }
 }

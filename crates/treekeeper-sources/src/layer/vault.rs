@@ -235,10 +235,11 @@ impl Vault {
         };
 
         let mut found = Vec::new();
+        let mut misreadings = Vec::new();
         match plaintext.map(|(destination, plaintext)| {
             rule.checked_leaves(declared, &plaintext, &destination, limits, budget)
         }) {
-            Ok(Ok(leaves)) => found = leaves,
+            Ok(Ok(read)) => (found, misreadings) = read,
             // The file was decrypted, but its content is invalid or not allowed at these znodes.
             Ok(Err(diagnostic)) => self.wrong.push(*diagnostic),
             // The file cannot be decrypted here, so record that the znodes below the mount are unknown.
@@ -280,7 +281,7 @@ impl Vault {
             }),
             leaves: found,
             warnings: Vec::new(),
-            misreadings: Vec::new(),
+            misreadings,
         }
     }
 

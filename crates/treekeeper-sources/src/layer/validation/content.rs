@@ -74,7 +74,11 @@ impl<'a> Inspector<'a> {
         };
         // The first value of sops stands for all of its mount.
         let mount = self.desired.mount_of(path).map(|it| &it.at);
-        let place = mount.filter(|_| is_sops_value(&finding.data)).unwrap_or(path);
+        let place = if is_sops_value(&finding.data) {
+            mount.unwrap_or(path)
+        } else {
+            path
+        };
         let finding = FileFinding {
             code: finding.code,
             message: finding.in_one_line(),

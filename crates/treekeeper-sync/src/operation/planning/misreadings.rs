@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Intent, Layout, Mount, Revision, ZnodePath};
+use treekeeper_sources::document::{Document, Format};
 
 use crate::gate::Blocker;
 use crate::operation::ValidFiles;
@@ -103,7 +104,9 @@ pub async fn introduced(
         };
         if finding.code == Code::UNPARSABLE {
             // A new file may be a template, or of a dialect that its application reads.
-            *blocks = false;
+            *blocks = earlier
+                .as_ref()
+                .is_some_and(|earlier| was_valid_elsewhere(path, deployment.desired, earlier));
         } else if let Some(revision) = revision.as_ref().filter(|_| finding.code.is_fault_of_file()) {
             // A commit that only begins to mount a file does not introduce that file's faults.
             if edited.is_none() {
@@ -135,6 +138,29 @@ async fn read_predecessor(
 
 fn is_added(path: &ZnodePath, earlier: Option<&Arc<DesiredTree>>) -> bool {
     earlier.is_none_or(|earlier| earlier.tree.find(path).is_none())
+}
+
+/// Returns whether a new file is a renamed one that parsed: a file that is gone, and had most of the same words.
+fn was_valid_elsewhere(path: &ZnodePath, desired: &DesiredTree, earlier: &DesiredTree) -> bool {
+    let (Some(format), Some(id)) = (Format::of_name(path.name()), desired.tree.find(path)) else {
+        return false;
+    };
+    let ours = words(&desired.tree.content(id).data);
+    earlier.tree.walk().any(|id| {
+        let path = earlier.tree.path(id);
+        if Format::of_name(path.name()) != Some(format) || desired.tree.find(&path).is_some() {
+            return false;
+        }
+        let data = &earlier.tree.content(id).data;
+        let theirs = words(data);
+        let is_similar = 2 * ours.intersection(&theirs).count() > ours.union(&theirs).count();
+        is_similar && Document::new(data, format).check().is_ok()
+    })
+}
+
+fn words(data: &[u8]) -> BTreeSet<&[u8]> {
+    let words = data.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
+    words.filter(|word| !word.is_empty()).collect()
 }
 
 /// Returns whether a subtree comes from mounts, and none of the `edited` files is mounted within it.

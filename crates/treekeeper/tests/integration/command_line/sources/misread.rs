@@ -185,6 +185,45 @@ fn new_unparsable_file_and_exempt_mount_block_nothing() {
 }
 
 #[test]
+fn file_that_is_renamed_and_broken_blocks() {
+    let fixture = Fixture::new();
+    let base = commit(&fixture, &[("m/old.json", r#"{"host": "db-1", "port": 80}"#)]);
+    fixture.said(&["sync"]);
+    commit(&fixture, &[("m/new/db.json", r#"{"host": "db-1", "port": 80,}"#)]);
+    assert!(fixture.refusal(&["sync"], 3).contains("[TK0580]"));
+    review(&fixture, &base, 3);
+
+    commit(&fixture, &[("m/template.json", "{{ routes }}")]);
+    fixture.said(&["sync"]);
+}
+
+#[test]
+fn finding_in_an_encrypted_file_blocks_without_quoting_it() {
+    let fixture = Fixture::new();
+    fixture.configure("[decrypt.test]\nrun = ['cat']\npaths = ['/db/**']\nallow_world_readable = true\n");
+    let settings = "[[mount]]\nat = '/db'\nfrom = 'db.properties.enc'\nlayout = 'leaves'\n\
+                    [[encrypted]]\nfiles = ['*.enc']\nwith = 'test'\nsuffix = '.enc'\n";
+    commit(
+        &fixture,
+        &[("treekeeper.toml", settings), ("db.properties.enc", "a=1\n")],
+    );
+    fixture.said(&["sync"]);
+    commit(
+        &fixture,
+        &[
+            ("treekeeper.toml", settings),
+            ("db.properties.enc", "a=1\nb/c=hidden\n"),
+        ],
+    );
+    let said = fixture.refusal(&["sync"], 3);
+    assert!(
+        said.contains("db.properties.enc would be misread; validate a decrypted copy [TK1367]"),
+        "{said}"
+    );
+    assert!(!said.contains("b/c") && !said.contains("hidden"), "{said}");
+}
+
+#[test]
 fn commit_that_only_mounts_a_file_does_not_introduce_its_conflict() {
     let fixture = Fixture::new();
     let base = fixture

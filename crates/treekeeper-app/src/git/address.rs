@@ -1,6 +1,6 @@
 //! The parts of a git remote's address.
 
-use reqwest::Url;
+use std::net::IpAddr;
 
 /// An address that names a server, as it is spelled: git gets the original text, which a URL parser would normalize.
 pub(super) struct ServerAddress<'a> {
@@ -39,13 +39,15 @@ impl ServerAddress<'_> {
 
     /// Returns the host in lower case, if the host and the port are valid.
     pub fn host(&self) -> Option<String> {
-        let url = Url::parse(&format!("https://{}", self.host_and_port)).ok()?;
-        let is_plain = self
-            .host_and_port
-            .split(':')
-            .all(|part| is_name(part) || part.is_empty());
-        let is_ipv6 = self.host_and_port.starts_with('[') && url.as_str().ends_with('/') && url.path() == "/";
-        url.host_str().filter(|_| is_plain || is_ipv6).map(str::to_owned)
+        let (host, port) = match self.host_and_port.rsplit_once(':') {
+            Some((host, port)) if !port.ends_with(']') => (host, Some(port)),
+            _ => (self.host_and_port, None),
+        };
+        // A URL parser would refuse ssh aliases such as `git.01`.
+        let literal = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let is_host = literal.map_or(is_name(host), |address| address.parse::<IpAddr>().is_ok());
+        let is_port = port.is_none_or(|port| port.parse::<u16>().is_ok() && !port.starts_with('+'));
+        (is_host && is_port).then(|| host.to_lowercase())
     }
 }
 

@@ -148,7 +148,7 @@ fn check_server(address: &ServerAddress<'_>, malformed: &'static str) -> Result<
     if holds_more_than_a_path(address.path) {
         return Err(NOT_IN_A_PATH);
     }
-    if address.host().is_none() || address.path.is_empty() || address.path.starts_with('-') {
+    if address.host().is_none() || address.path.is_empty() {
         return Err(malformed);
     }
     Ok(())
@@ -174,7 +174,8 @@ fn ssh(address: &ServerAddress<'_>) -> Result<GitUrl, &'static str> {
         None => ("", ':', "expected [USER@]HOST:PATH"),
     };
     check_server(address, malformed)?;
-    if !user.is_none_or(is_name) {
+    // ssh would take such a path for an option.
+    if !user.is_none_or(is_name) || path.starts_with('-') {
         return Err(malformed);
     }
     if user.is_some_and(looks_like_token) {
@@ -275,6 +276,10 @@ mod tests {
             ),
             ("ssh://[::1]:22/trees.git", "ssh://[::1]:22/trees.git"),
             ("git@bitbucket.org:zc/cluster", "git@bitbucket.org:zc/cluster"),
+            ("git.01:trees.git", "git.01:trees.git"),
+            ("ssh://git@10.1:22/trees.git", "ssh://git@10.1:22/trees.git"),
+            ("https://[::1]/trees.git", "https://[::1]/trees.git"),
+            ("https://host/-/trees.git", "https://host/-/trees.git"),
             ("HTTPS://host/trees.git", "https://host/trees.git"),
             (
                 "https://me:s%40crit@host:8443/trees.git",

@@ -210,7 +210,8 @@ impl FleetReport {
                 .commit
                 .as_ref()
                 .map_or("-".to_owned(), |it| format!("{it:.12}"));
-            let (sync, health) = (cluster.sync.status.into_str(), cluster.health.status.into_str());
+            let sync = cluster.sync.status.into_str();
+            let health = cluster.health.status.into_str();
             [&cluster.name, cluster.state.into_str(), &commit, sync, health].map(str::to_owned)
         });
         let table = table([TITLES.map(str::to_owned)].into_iter().chain(cells));

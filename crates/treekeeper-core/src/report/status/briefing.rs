@@ -35,6 +35,7 @@ pub struct Briefing {
 
 /// A stop, a pause or a pin on a screen.
 pub struct HoldRow {
+    pub kind: Kind,
     pub label: &'static str,
     /// The words before the author, such as the paused activity and its end.
     pub scope: Phrase,
@@ -47,7 +48,7 @@ pub struct HoldRow {
     /// The least role that may run the command through a daemon.
     pub role: Role,
     /// The author, the time and the reason as the end of the row's text.
-    origin: Phrase,
+    pub(super) origin: Phrase,
 }
 
 impl ClusterStatus {
@@ -268,6 +269,7 @@ impl ClusterStatus {
 
     fn hold_row(&self, condition: &Condition) -> Option<HoldRow> {
         let unsigned = |label, scope: Phrase| HoldRow {
+            kind: condition.kind(),
             label,
             scope,
             author: None,

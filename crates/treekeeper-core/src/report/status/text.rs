@@ -143,8 +143,11 @@ impl ClusterStatus {
     fn hold_lines(&self, reader: &Invocation, rows: Rows) -> Vec<Row> {
         let holds = self.hold_rows();
         if let ([only], Rows::Notable) = (&holds[..], rows) {
-            let text = only.text();
-            let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
+            let origin: &str = if only.author.is_some() {
+                &only.origin
+            } else {
+                &only.scope
+            };
             let is_in_headline = only.label == self.state().into_str() && self.headline().contains(origin);
             if is_in_headline && self.decision().iter().any(|step| step.command() == only.command) {
                 return Vec::new();
@@ -154,7 +157,7 @@ impl ClusterStatus {
         let line = |hold: &HoldRow| {
             let mut text = hold.text();
             if let Some(command) = &hold.command {
-                let lift = if hold.label == "stopped" && self.failed_tree().is_some() {
+                let lift = if hold.kind == Kind::Stopped && self.failed_tree().is_some() {
                     "; lifting it leaves the failed commit live: "
                 } else {
                     "; to lift it: "

@@ -7,6 +7,7 @@ mod read;
 mod write;
 
 use std::collections::BTreeMap;
+use std::iter::successors;
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
@@ -22,6 +23,7 @@ use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::Change;
 
+use self::acl_rules::ClosedZnodes;
 use crate::git::{self, ReadLimits};
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::problem::Problem;
@@ -46,7 +48,7 @@ pub enum Winner {
 pub struct LiveDrift {
     /// Sorted by path.
     pub znodes: Vec<DriftedZnode>,
-    /// The ACLs of the znodes that the deployed commit lacks, and of their parents.
+    /// The ACLs of the znodes that the deployed commit lacks, and of their ancestors.
     acls: LiveAcls,
     identities: KnownIdentities,
 }
@@ -107,8 +109,9 @@ pub async fn drifted(
     };
     let by_path: BTreeMap<ZnodePath, DriftedZnode> = changes.iter().filter_map(drifted).collect();
     let created = by_path.values().filter(|znode| znode.deployed.is_none());
+    let lines = created.flat_map(|znode| successors(Some(znode.path.clone()), ZnodePath::parent));
     Ok(LiveDrift {
-        acls: live_acls(session, created.map(|znode| znode.path.clone()).collect()).await?,
+        acls: live_acls(session, lines.collect()).await?,
         identities: known_identities(session, principals).await?,
         znodes: by_path.into_values().collect(),
     })
@@ -182,11 +185,19 @@ impl Checkout {
             SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
         };
 
-        let mut capture = match edits(&copy, &drift.znodes, named, winner, &mut read_deployed) {
+        let closed = ClosedZnodes::find(drift, &self.layers, &base)?;
+        let mut capture = match edits(
+            &copy,
+            &drift.znodes,
+            &closed.unnameable(),
+            named,
+            winner,
+            &mut read_deployed,
+        ) {
             Ok(capture) => capture,
             Err(found) => return Ok(Err(found)),
         };
-        acl_rules::add(&mut capture, &mut copy, &base, &drift.acls, &drift.identities)?;
+        closed.add_rules(&mut capture, &mut copy, &base, drift)?;
 
         // The command line defers signals from here on, so that they do not interrupt the writes.
         before_writing();
@@ -211,10 +222,11 @@ impl Checkout {
     }
 }
 
-/// Returns the edits that capture the drift, except for new secrets in znodes that are not `named`.
+/// Returns the edits that capture the drift, except for new secrets in znodes that are not `named`, and for closed znodes that no ACL rule can name.
 fn edits(
     copy: &WorkingCopy,
     drift: &[DriftedZnode],
+    unnameable: &[ZnodePath],
     named: &[ZnodePath],
     winner: Winner,
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
@@ -222,7 +234,7 @@ fn edits(
     let mut withheld = capture::znodes_with_new_secrets(copy, drift)?;
     withheld.retain(|path| !named.contains(path));
     let mut wanted = drift.to_vec();
-    wanted.retain(|drifted| !withheld.contains(&drifted.path));
+    wanted.retain(|drifted| !withheld.contains(&drifted.path) && !unnameable.contains(&drifted.path));
 
     // Drift that is expressed relative to the working copy replaces its edits.
     if winner == Winner::Live {
@@ -233,5 +245,9 @@ fn edits(
     capture
         .skipped
         .extend(withheld.into_iter().map(|path| (path, Reason::Secret)));
+    let reason = Reason::Inexpressible("the znode is closed, and no ACL rule can name it".to_owned());
+    capture
+        .skipped
+        .extend(unnameable.iter().map(|path| (path.clone(), reason.clone())));
     Ok(capture)
 }

@@ -64,10 +64,10 @@ impl LiveAcls {
         own.granted_to(&[]) & READ == 0 && !inherited.is_some_and(|inherited| own.is_same_as(inherited))
     }
 
-    /// Returns whether everyone can read a znode's parent, but not the znode.
-    pub fn is_closed_below_open_parent(&self, path: &ZnodePath) -> bool {
-        let is_open = |path: &ZnodePath| self.acl(path).map(|acl| acl.granted_to(&[]) & READ != 0);
-        is_open(path) == Some(false) && path.parent().is_some_and(|parent| is_open(&parent) == Some(true))
+    /// Returns whether anyone who can read an ancestor of a znode cannot read the znode.
+    pub fn is_closed_below(&self, path: &ZnodePath, ancestor: &ZnodePath) -> bool {
+        let acls = self.acl(path).zip(self.acl(ancestor));
+        acls.is_some_and(|(own, above)| !above.beyond(own).having(READ).0.is_empty())
     }
 
     fn acl(&self, path: &ZnodePath) -> Option<&Acl> {

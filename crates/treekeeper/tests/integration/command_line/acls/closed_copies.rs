@@ -310,3 +310,27 @@ fn captured_znode_reaches_another_cluster_closed() {
     assert!(!is_readable_by_anyone(&target, "/shop/new"));
     assert!(is_readable_by_anyone(&target, "/shop/open/new"));
 }
+
+#[test]
+fn captured_znode_gets_no_reader_from_a_parent_or_a_rule() {
+    let own = [("keeper", Permissions::ALL)];
+    let source = shop("/shop/signing", &[own[0], ("solr", Permissions::READ)]);
+    adopt(&source, ADOPTIONS[1]);
+    source.transcript("sync", 0);
+    close(&source, "/shop/open", &own);
+    for znode in ["/shop/open/new", "/shop/signing/new", "/shop/any*"] {
+        source.keeper().create(znode, br#"{"n":2}"#);
+        close(&source, znode, &own);
+    }
+
+    let said = source
+        .treekeeper
+        .run_in(&source.repository.path(), &["capture"])
+        .expect(1);
+    assert!(said.stderr.contains("no ACL rule can name it"), "{}", said.stderr);
+    source.commit_work_tree("Capture");
+    let target = sync_elsewhere(&source, 0);
+    assert_eq!(target.acl("/shop/open/new"), "keeper:cdrwa v0");
+    assert_eq!(target.acl("/shop/signing/new"), "keeper:cdrwa v0");
+    assert!(!target.keeper().exists("/shop/any*"));
+}

@@ -21,7 +21,7 @@ pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
-pub(crate) use without_data::WITHHELD;
+pub(crate) use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;

@@ -18,6 +18,7 @@ use crate::promotion::{Facts, Ledger, Verdict};
 
 /// The text in place of a cause.
 pub(crate) const WITHHELD: &str = "the cause is shown only with a token";
+pub(crate) const STEP_FAILED: &str = "a reload or a command failed";
 
 impl ClusterStatus {
     /// Returns the status without anything that can quote the data of znodes.
@@ -141,7 +142,7 @@ fn remove_step_output(follow_ups: &mut FollowUps) {
     follow_ups.log = follow_ups.log.map(|log| {
         let mut log = log.clone();
         for failure in &mut log.failures {
-            WITHHELD.clone_into(&mut failure.reason);
+            failure.reason = format!("{STEP_FAILED}; {WITHHELD}");
         }
         log
     });

@@ -47,7 +47,8 @@ impl Disclosure {
     pub fn refusal() -> Problem {
         let message = "this daemon has ZooKeeper credentials, so it shows only the status without a token";
         Problem::of(Kind::Denied, Failure::new(message)).with_hint(
-            "create a token with `treekeeper token new NAME --role viewer >> tokens`, name that file in \
+            "create a token with `treekeeper token new NAME --role viewer`, save its line in a file, name \
+             that in \
              --tokens or in `tokens` of [serve], and restart the daemon",
         )
     }

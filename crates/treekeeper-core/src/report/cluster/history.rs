@@ -13,6 +13,7 @@ use treekeeper_sync::plan::Counts;
 
 use crate::report::hint::Invocation;
 use crate::status::drift::and_acls;
+use crate::status::{STEP_FAILED, WITHHELD};
 
 /// The deployments in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -174,8 +175,7 @@ impl HistoryReport {
     pub fn remove_data(&mut self) {
         for deployment in &mut self.deployments {
             if let Deployment::Known(known) = deployment {
-                let failure = format!("a reload or a command failed; {}", crate::status::WITHHELD);
-                known.failures.fill(failure);
+                known.failures.fill(format!("{STEP_FAILED}; {WITHHELD}"));
             }
         }
     }

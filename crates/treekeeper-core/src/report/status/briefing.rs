@@ -267,7 +267,8 @@ impl ClusterStatus {
             .collect()
     }
 
-    fn hold_row(&self, condition: &Condition) -> Option<HoldRow> {
+    /// Returns the row of a condition, if that is a hold.
+    pub fn hold_row(&self, condition: &Condition) -> Option<HoldRow> {
         let unsigned = |label, scope: Phrase| HoldRow {
             kind: condition.kind(),
             label,

@@ -169,6 +169,11 @@ pub struct HoldReport {
     /// The hold's author, time and reason, if recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<Phrase>,
+    /// The author, if recorded.
+    by: Option<String>,
+    /// When the hold began, in RFC 3339, if recorded.
+    at: Option<String>,
+    reason: Option<Phrase>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.
     kind: String,
     /// The subtree of a pause of healing.
@@ -296,7 +301,7 @@ impl ClusterStatus {
     fn holds(&self, reader: &Invocation) -> Vec<HoldReport> {
         self.conditions
             .iter()
-            .filter_map(|condition| HoldReport::of(condition, self.hold_origin(condition), reader))
+            .filter_map(|condition| HoldReport::of(condition, self, reader))
             .collect()
     }
 }
@@ -350,7 +355,7 @@ impl NextStep {
 
 impl HoldReport {
     /// Returns the hold that a condition is about, if any.
-    fn of(condition: &Condition, origin: Option<Phrase>, reader: &Invocation) -> Option<HoldReport> {
+    fn of(condition: &Condition, status: &ClusterStatus, reader: &Invocation) -> Option<HoldReport> {
         let (kind, text) = match condition {
             Condition::Stopped(Some(note)) => ("stop", phrase!("ALL STOP by {}", note.by)),
             Condition::Stopped(None) => ("stop", "ALL STOP".into()),
@@ -369,8 +374,13 @@ impl HoldReport {
         };
 
         let command = next::lifting(condition)?.command()?;
+        let row = status.hold_row(condition)?;
+        let (by, at) = row.author.unzip();
         Some(HoldReport {
-            origin,
+            origin: status.hold_origin(condition),
+            by,
+            at,
+            reason: row.reason,
             kind: kind.to_owned(),
             path,
             text: printable(&text).into_owned(),

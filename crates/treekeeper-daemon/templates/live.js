@@ -184,6 +184,10 @@
   channel.addEventListener("message", ({ data }) => hear(data));
   for (const part of all("[data-live]")) sent.set(part, part.innerHTML);
   dress(document);
+  // The command of a form follows the choice of its clusters.
+  document.getElementById("stage")?.addEventListener("change", ({ target }) => {
+    document.getElementById("command").textContent = target.selectedOptions[0].dataset.command;
+  });
   setInterval(date, 15000);
   // Who has not logged in learns nothing.
   if (!document.querySelector("[data-live]")) return;

@@ -15,7 +15,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
 
-use crate::operation::{Depth, Failure, Op, OpFault};
+use crate::action::Reviewed;
+use crate::operation::{Depth, Failure, Op, OpFault, PREVIEW_OUTDATED};
 use decide::Decision;
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
@@ -172,6 +173,9 @@ pub enum Refusal {
     /// The host that wanted a stop has no znode.
     #[error("the host's znode no longer exists")]
     Unregistered,
+    /// The hold is not the one that the operator was shown.
+    #[error("{PREVIEW_OUTDATED}")]
+    OtherHold,
 }
 
 /// The reason why the outcome of an intervention is unknown.
@@ -192,6 +196,7 @@ impl From<&Refusal> for Failure {
             Refusal::Running(_) => (Code::NOTHING_TO_RESUME, Fix::NameAnotherVersion),
             Refusal::NoVersion => (Code::NOTHING_TO_RESUME, Fix::NameVersion),
             Refusal::Elsewhere(_) => (Code::NOTHING_TO_RESUME, Fix::DeployVersion),
+            Refusal::OtherHold => return Failure::new(refusal.to_string()).with_code(Code::PLAN_STALE),
             Refusal::Overtaken | Refusal::Unregistered => return Failure::new(refusal.to_string()),
         };
         Failure::new(refusal.to_string()).with_code(code).with_remedy(fix)
@@ -235,6 +240,8 @@ pub struct Intervention {
     leaves_state: bool,
     /// How much is read. A stop falls back to the permitted znodes.
     depth: Depth,
+    /// The preview with the only hold that may be lifted.
+    reviewed: Option<Reviewed>,
 }
 
 /// A transaction that was sent, and the ending that it leads to.
@@ -256,7 +263,13 @@ impl Intervention {
             sent: None,
             leaves_state: false,
             depth: Depth::Versions,
+            reviewed: None,
         }
+    }
+
+    /// Limits a resume or an unpin to the hold that a preview has shown.
+    pub fn bound_to(self, reviewed: Option<Reviewed>) -> Intervention {
+        Intervention { reviewed, ..self }
     }
 
     /// Takes the answer to the last request (`Answer::Nothing` to start) and returns the next one.
@@ -316,6 +329,9 @@ impl Intervention {
             return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
         }
 
+        if self.lifts_other_hold(&cluster) {
+            return self.end(Ending::Refused(Refusal::OtherHold));
+        }
         if self.leaves_state {
             cluster.state = Observed::Known(StateNode::Absent);
         }
@@ -327,6 +343,14 @@ impl Intervention {
                 self.request(InterventionStep::Writing, Request::Write(ops))
             }
         }
+    }
+
+    fn lifts_other_hold(&self, cluster: &ClusterReading) -> bool {
+        self.reviewed.as_ref().is_some_and(|reviewed| match self.command {
+            Command::Resume { .. } | Command::EndPause => !reviewed.has_hosts_hold_of(cluster),
+            Command::Unpin => !reviewed.has_pin_of(cluster),
+            _ => false,
+        })
     }
 
     /// Returns whether the cluster shows the effect of the sent transaction.

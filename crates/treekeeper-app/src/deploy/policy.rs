@@ -16,6 +16,7 @@ use treekeeper_model::{
     printable,
 };
 use treekeeper_sources::layer::Rules;
+use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::action::{Overrides, managed_root};
 use treekeeper_sync::gate::{HostRules, Policy};
 use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
@@ -36,6 +37,8 @@ pub struct SyncPolicy {
     pub lock_wait: Duration,
     /// The reason of the action that is being run, with secrets masked.
     pub reason: Option<Reason>,
+    /// The preview that this action is bound to.
+    pub reviewed: Option<Reviewed>,
     pub rules: Rules,
     /// Which commits change the version in `/hosts`.
     pub bump: Bump,
@@ -90,6 +93,7 @@ impl SyncPolicy {
             lock_wait,
             rules,
             reason: None,
+            reviewed: None,
             bump: config.bump,
             delete_budget: DeleteBudget {
                 znodes_max: config.delete.znodes_max,
@@ -207,6 +211,12 @@ impl SyncPolicy {
                 None => CommitChoice::Newest,
             },
             reason: self.reason.clone(),
+            // The automatic rollback that may follow an action has no preview.
+            reviewed: if clearance.gates.undoes.is_some() || clearance.gates.is_reviewed {
+                None
+            } else {
+                self.reviewed.clone()
+            },
             bump: self.bump,
             within: None,
             reverts: None,

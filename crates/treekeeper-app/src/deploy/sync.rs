@@ -88,8 +88,9 @@ pub fn heal(
     deployed: &Compared,
     reverts: BTreeSet<DriftFingerprint>,
     automatic: Option<Automatic>,
+    mode: Mode,
 ) -> Job {
-    again(syncer, repository, deployed, Mode::Apply, |options| {
+    again(syncer, repository, deployed, mode, |options| {
         options.policy.intent = Intent::Repair;
         options.reverts = Some(reverts);
         options.admission.automatic = automatic;

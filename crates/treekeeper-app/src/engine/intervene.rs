@@ -10,8 +10,7 @@ use crate::zk::{self, Session, ZkError};
 ///
 /// An intervention takes no lock. If the session is lost, `connection` gets a new session and can no longer be used for
 /// operations.
-pub async fn intervene(connection: &mut Connection, command: Command, by: &str, now: Timestamp) -> Ending {
-    let mut intervention = Intervention::new(command, by, now);
+pub async fn intervene(connection: &mut Connection, mut intervention: Intervention) -> Ending {
     let mut answer = Answer::Nothing;
     loop {
         answer = match intervention.next(answer) {

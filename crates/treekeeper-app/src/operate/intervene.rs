@@ -14,7 +14,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::{Inspect, Retry};
 use treekeeper_model::{Observed, Revision, quoted};
-use treekeeper_sync::intervention::{Command, Ending, Refusal};
+use treekeeper_sync::action::Reviewed;
+use treekeeper_sync::intervention::{Command, Ending, Intervention, Refusal};
 use treekeeper_sync::operation::{Depth, Failure, KnownCommits, Timestamp};
 
 use crate::engine::{self, Connection};
@@ -121,6 +122,7 @@ pub async fn named_version(
 pub async fn intervene(
     connection: &mut Connection,
     command: Command,
+    reviewed: Option<Reviewed>,
     actor: &str,
     cancel: &CancellationToken,
 ) -> Ending {
@@ -130,7 +132,8 @@ pub async fn intervene(
         _ => None,
     };
 
-    let mut ending = once(connection, command, actor, cancel).await;
+    let bound = |command| Intervention::new(command, actor, Timestamp::now()).bound_to(reviewed.clone());
+    let mut ending = once(connection, bound(command), cancel).await;
     if matches!(ending, Ending::Paused)
         && let Some(Ok(true)) = cancel.run_until_cancelled(is_sync_running(connection)).await
     {
@@ -172,7 +175,7 @@ pub async fn intervene(
         version: Some(newest.commit.clone()),
         force: true,
     };
-    once(connection, deployed, actor, cancel).await
+    once(connection, bound(deployed), cancel).await
 }
 
 /// Returns whether a pause has found only the marker of a sync that is still running, or has just finished.
@@ -227,19 +230,14 @@ async fn failed_deploy(connection: &Connection, cancel: &CancellationToken) -> O
     cancel.run_until_cancelled(reading).await?.ok()?.ok()?
 }
 
-async fn once(
-    connection: &mut Connection,
-    command: Command,
-    actor: &str,
-    cancel: &CancellationToken,
-) -> Ending {
+async fn once(connection: &mut Connection, intervention: Intervention, cancel: &CancellationToken) -> Ending {
     let ended = async {
         cancel.cancelled().await;
         tokio::time::sleep(CANCEL_GRACE).await;
     };
     tokio::select! {
         biased;
-        ending = engine::intervene(connection, command, actor, Timestamp::now()) => ending,
+        ending = engine::intervene(connection, intervention) => ending,
         () = ended => Ending::Failed(
             Failure::new("interrupted; it is unknown whether the change was written")
                 .with_code(Code::OUTCOME_UNKNOWN)

@@ -164,16 +164,20 @@ pub fn concerned<'a>(
 }
 
 /// Stores the result of a request in its clusters, and returns the audit entry. A refusal is recorded too.
+///
+/// `note` gets the outcome in each cluster as soon as that is known.
 pub async fn store_decision(
+    id: &str,
     request: &CommitRequest,
     facts: &Facts,
     connection: impl Fn(&str) -> Result<SessionOptions, Problem>,
+    note: impl Fn(&str, &AuditEntry),
 ) -> AuditEntry {
     // The ruling is the change to each cluster's ledger, or the reason for refusing the request.
     let ruling = ruling(request, facts);
     let described = described(request, facts);
     let entry = AuditEntry::new(
-        &audit::new_id(),
+        id,
         Timestamp::now(),
         &request.by,
         request.action.into_str(),
@@ -201,7 +205,14 @@ pub async fn store_decision(
             )
             .await
         };
-        stored.await.err().map(|problem| format!("{name}: {problem}"))
+        let problem = stored.await.err();
+        note(
+            name,
+            &problem
+                .as_ref()
+                .map_or_else(|| done.clone(), |problem| conclude(problem.into())),
+        );
+        problem.map(|problem| format!("{name}: {problem}"))
     };
     let failures = stream::iter(concerned(request, facts))
         .map(store)

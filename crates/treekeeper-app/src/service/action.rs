@@ -17,7 +17,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Intent, Reason};
 use treekeeper_sync::action::{
-    Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
+    Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
+    SyncBody,
 };
 use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
@@ -76,6 +77,7 @@ impl ClusterService {
             action,
             by: self.actor.clone(),
             reason: reason.as_deref().map(Reason::new),
+            reviewed: None,
         }
     }
 
@@ -228,7 +230,9 @@ impl ClusterService {
                 return Ok(written);
             }
         };
-        service.intervene(intervention, run).await
+        service
+            .intervene(intervention, request.reviewed.clone(), run)
+            .await
     }
 
     /// Returns the service with the actor and the lock wait of a request.
@@ -253,6 +257,7 @@ impl ClusterService {
         if let Ok(syncer) = &mut service.syncer {
             syncer.actor = request.by.clone();
             syncer.policy.reason = request.reason.clone();
+            syncer.policy.reviewed.clone_from(&request.reviewed);
             syncer.order = id.map(str::to_owned);
         }
         service
@@ -453,7 +458,12 @@ impl ClusterService {
     }
 
     /// Stops, resumes, pauses or unpins the cluster, and adds hints on what to do next.
-    async fn intervene(&self, mut command: Intervention, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
+    async fn intervene(
+        &self,
+        mut command: Intervention,
+        reviewed: Option<Reviewed>,
+        run: &mut Run<'_>,
+    ) -> Result<ActionResult, Problem> {
         // Check a named version and expand its abbreviation first, because the hosts will deploy it.
         if let Intervention::Resume {
             version: Some(version),
@@ -480,7 +490,8 @@ impl ClusterService {
             _ => None,
         };
 
-        let mut ending = intervene::intervene(run.connection, command, &self.actor, run.cancel).await;
+        let mut ending =
+            intervene::intervene(run.connection, command, reviewed, &self.actor, run.cancel).await;
         // Resuming a whole stage must not fail because some of its clusters are running.
         if self.is_one_of_several && matches!(ending, Ending::Refused(Refusal::Running(_))) {
             let text = "The cluster is not stopped.";

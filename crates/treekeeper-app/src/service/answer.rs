@@ -18,6 +18,7 @@ use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::MonitorReport;
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
+use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{ZnodePath, printable_json};
@@ -47,6 +48,7 @@ pub enum Answer {
     Search(SearchReport),
     Values(Vec<ValueExcerpt>),
     Collections(Vec<(ZnodePath, SolrCloud)>),
+    Reading(Box<ReadingWithDrift>),
 }
 
 /// A status, and how it was observed.
@@ -294,7 +296,9 @@ impl Answer {
             Answer::Audit(report) => json(&Reply::ok(report))?,
             Answer::Action(entry) => json(&Reply::ok(entry.report()))?,
             Answer::Search(report) => json(&Reply::ok(report))?,
-            Answer::Values(_) | Answer::Collections(_) => unreachable!("the API cannot ask for these"),
+            Answer::Values(_) | Answer::Collections(_) | Answer::Reading(_) => {
+                unreachable!("the API cannot ask for these")
+            }
         };
         out.write_str(&printable_json(&text))
     }

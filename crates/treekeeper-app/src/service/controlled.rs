@@ -21,7 +21,7 @@ use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
-use treekeeper_sync::operation::{Depth, Event, Failure, Outcome, Receipt, Restore, Timestamp};
+use treekeeper_sync::operation::{Depth, Event, Failure, Mode, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::solr::CatchUp;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
@@ -193,7 +193,7 @@ impl Service for ClusterService {
         command: Command,
         cancel: &CancellationToken,
     ) -> Ending {
-        intervene::intervene(connection, command, &self.actor, cancel).await
+        intervene::intervene(connection, command, None, &self.actor, cancel).await
     }
 
     async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
@@ -338,9 +338,14 @@ impl ClusterService {
         Ok(match task {
             Task::Sync(request, clearance) => sync::sync(syncer, self.repository()?, request, clearance),
             Task::Compare(deployed, within) => sync::drift(syncer, self.repository()?, deployed, within),
-            Task::Heal(deployed, reverts, automatic) => {
-                sync::heal(syncer, self.repository()?, deployed, reverts, automatic)
-            }
+            Task::Heal(deployed, reverts, automatic) => sync::heal(
+                syncer,
+                self.repository()?,
+                deployed,
+                reverts,
+                automatic,
+                Mode::Apply,
+            ),
             Task::Restore(saved) => restore::restore(syncer, saved, restore::RestoreMode::Apply),
         })
     }

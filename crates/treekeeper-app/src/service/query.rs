@@ -1,5 +1,6 @@
 //! Defines and answers the queries about a cluster. A query writes nothing.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::try_join;
@@ -76,6 +77,9 @@ pub enum Query {
     /// Solr's collections; only for the dashboard.
     #[serde(skip)]
     Collections,
+    /// The cluster's versions, hosts and holds, without a comparison; only for the dashboard.
+    #[serde(skip)]
+    Reading,
 }
 
 /// An action that is only planned.
@@ -94,6 +98,9 @@ pub enum Preview {
         paths: Vec<ZnodePath>,
         no_backup: bool,
     },
+    /// A heal of one subtree or of all; only for the dashboard.
+    #[serde(skip)]
+    Heal(Option<ZnodePath>),
 }
 
 /// A sync that is only planned.
@@ -109,6 +116,9 @@ pub struct SyncPreview {
     pub check: bool,
     /// Whether a daemon asks git for the newest commit first, as a command always does.
     pub fetch: bool,
+    /// The commit that a form's sync names, and so deploys during a pause.
+    #[serde(skip)]
+    pub reviewed: Option<Revision>,
     /// The front end that answers the query sets this.
     #[serde(skip)]
     pub purpose: Purpose,
@@ -331,6 +341,7 @@ impl ClusterService {
                 browse::values(session, paths, &self.syncer()?.policy.rules.secret_names).await?,
             ),
             Query::Collections => Answer::Collections(browse::collections(session).await?),
+            Query::Reading => Answer::Reading(Box::new(self.read_cluster(session).await?)),
             Query::Znode(path) => {
                 let policy = &self.syncer()?.policy;
                 let repository = self.repository()?;
@@ -400,10 +411,12 @@ impl ClusterService {
                 overrides,
                 is_dry_run,
                 check,
+                reviewed,
                 ..
             }) => {
                 let request = SyncRequest {
                     check: *check,
+                    reviewed: reviewed.clone(),
                     ..sync_request(Intent::Deploy, revision.clone(), overrides)?
                 };
                 let how = if *is_dry_run {
@@ -436,6 +449,12 @@ impl ClusterService {
                     .operate(restore::restore(syncer, saved, restore::RestoreMode::DryRun), run)
                     .await;
                 return Ok((receipt, PlanKind::Run(Command::Edit)));
+            }
+            Preview::Heal(within) => {
+                return Ok((
+                    self.heal_preview(within.as_ref(), run).await?,
+                    PlanKind::Run(Command::Sync),
+                ));
             }
         };
 
@@ -470,6 +489,27 @@ impl ClusterService {
             receipt.requested = requested;
         }
         Ok((receipt, kind))
+    }
+
+    /// Returns the dry run of a heal that reverts the drift of one subtree, or all drift.
+    async fn heal_preview(&self, within: Option<&ZnodePath>, run: &mut Run<'_>) -> Result<Receipt, Problem> {
+        let drift = self.drift(None, run).await?;
+        let mut marks = BTreeSet::from_iter(drift.plan.iter().flat_map(|plan| plan.marks()));
+        marks.retain(|(path, _)| within.is_none_or(|within| path.is_within(within)));
+        if drift.plan.is_none() {
+            return Ok(drift);
+        }
+
+        let deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
+        let job = sync::heal(
+            self.syncer()?,
+            self.repository()?,
+            &deployed,
+            marks,
+            None,
+            Mode::DryRun,
+        );
+        Ok(self.run_job(job, run).await)
     }
 
     /// Compares the live tree, or one subtree, with the deployed commit.

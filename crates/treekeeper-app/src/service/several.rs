@@ -2,6 +2,7 @@
 //!
 //! A stop and a resume are also stored in every reachable cluster of the fleet, for those that they did not reach.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::stream::{self, StreamExt};
@@ -29,9 +30,11 @@ const ROLLBACKS_MAX: usize = 8;
 
 /// One action on several clusters. Its report can be read while it runs.
 pub struct FleetAction {
+    /// The id of the action in the audit log of each cluster.
+    pub id: String,
     request: ActionRequest,
-    /// Sorted.
-    targets: Vec<String>,
+    /// The request for each cluster.
+    targets: BTreeMap<String, ActionRequest>,
     report: Mutex<FleetActionReport>,
 }
 
@@ -56,25 +59,45 @@ impl FleetAction {
             check_one_commit(&targets)?;
         }
 
+        let targets = targets
+            .iter()
+            .map(|it| (it.name.clone(), request.clone()))
+            .collect();
+        let action = FleetAction::of_each(&audit::new_id(), request, targets);
+        action.report().stage = stage.map(|stage| facts.stages[stage].name.clone());
+        Ok(action)
+    }
+
+    /// Returns the action whose `request` has other options or another preview in each of its clusters.
+    pub fn of_each(
+        id: &str,
+        request: ActionRequest,
+        targets: BTreeMap<String, ActionRequest>,
+    ) -> FleetAction {
         // Every outcome starts as unknown, and is replaced when its cluster responds.
         let unknown = Problem::unknown(
             "the cluster did not confirm the action before the timeout; the action may still run",
         );
-        let open = |member: &&Member| ClusterAction {
-            name: member.name.clone(),
-            action: AuditEntry::of(&audit::new_id(), Timestamp::now(), &request)
+        let open = |(name, request): (&String, &ActionRequest)| ClusterAction {
+            name: name.clone(),
+            action: AuditEntry::of(id, Timestamp::now(), request)
                 .concluded(&(&unknown).into(), Timestamp::now()),
         };
         let report = FleetActionReport {
-            stage: stage.map(|stage| facts.stages[stage].name.clone()),
             clusters: targets.iter().map(open).collect(),
-            stored_in: 0,
+            ..FleetActionReport::default()
         };
-        Ok(FleetAction {
-            targets: targets.iter().map(|it| it.name.clone()).collect(),
-            report: Mutex::new(report),
+        FleetAction {
+            id: id.to_owned(),
             request,
-        })
+            targets,
+            report: Mutex::new(report),
+        }
+    }
+
+    /// Returns the request for a cluster, if the action targets it.
+    pub fn request_for(&self, cluster: &str) -> Option<&ActionRequest> {
+        self.targets.get(cluster)
     }
 
     /// Returns the request of the action.
@@ -89,19 +112,15 @@ impl FleetAction {
     }
 
     /// Returns whether the action targets this cluster.
-    pub fn is_for(&self, cluster: &str) -> bool {
-        self.place(cluster).is_some()
+    fn is_for(&self, cluster: &str) -> bool {
+        self.targets.contains_key(cluster)
     }
 
     /// Records the action's outcome in one of its clusters.
     pub fn note(&self, cluster: &str, entry: AuditEntry) {
-        if let Some(place) = self.place(cluster) {
-            self.report().clusters[place].action = entry;
+        if let Some(own) = self.report().clusters.iter_mut().find(|it| it.name == cluster) {
+            own.action = entry;
         }
-    }
-
-    fn place(&self, cluster: &str) -> Option<usize> {
-        self.targets.iter().position(|it| it == cluster)
     }
 
     /// Runs the action. `fleet` has all clusters; the targets are visited first, and otherwise its order is kept.
@@ -114,7 +133,7 @@ impl FleetAction {
             by: self.request.by.clone(),
             reason: self.request.reason.clone(),
             is_lifted: !is_stop,
-            clusters: self.targets.clone(),
+            clusters: self.targets.keys().cloned().collect(),
             replaced: None,
         });
 
@@ -158,15 +177,13 @@ impl FleetAction {
         service: &Result<ClusterService, Problem>,
         cancel: &CancellationToken,
     ) -> bool {
-        let id = self
-            .place(name)
-            .map(|place| self.report().clusters[place].action.id.clone());
-        let entry = AuditEntry::of(&id.unwrap_or_default(), Timestamp::now(), &self.request);
+        let request = &self.targets[name];
+        let entry = AuditEntry::of(&self.id, Timestamp::now(), request);
 
         let performed = async {
             let service = service.clone()?.among_several();
             let (updates, _) = engine::updates();
-            Box::pin(service.run_as(entry.clone(), &self.request, &updates, cancel)).await
+            Box::pin(service.run_as(entry.clone(), request, &updates, cancel)).await
         };
         let ended = performed
             .await

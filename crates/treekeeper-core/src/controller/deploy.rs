@@ -3,6 +3,7 @@
 use futures_util::future::join;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Intent, Revision, history};
+use treekeeper_sync::action::Deployer;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::{self, Command};
@@ -184,8 +185,12 @@ async fn roll_back<S: Service>(
     let session = run.connection.session().clone();
     let verdicts = verdicts(service, &session, run.cancel);
     let (mut receipt, verdicts) = join(operate(service, task, Backlog::Run, run), verdicts).await;
-    if receipt.may_work_without_removals() {
+    // A preview lists the blockers that would refuse its rollback, whose options can override most of them.
+    let is_final = |blocker: &Blocker| remedies::overrides_of(&blocker.lift(), Deployer::Rollback).is_empty();
+    let would_be_refused = receipt.removes_added_roots && receipt.blockers.iter().any(is_final);
+    if would_be_refused || receipt.may_work_without_removals() {
         let mut clearance = clearance.clone();
+        clearance.gates.is_reviewed = matches!(receipt.outcome, Outcome::Failed(_));
         clearance.gates.undone_syncs.clear();
         clearance.gates.past_syncs.clear();
         receipt = Box::pin(operate(

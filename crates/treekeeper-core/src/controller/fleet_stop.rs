@@ -58,6 +58,7 @@ pub(super) async fn apply<S: Service>(
         action: Action::Stop,
         by: stop.by.clone(),
         reason: stop.reason.clone(),
+        reviewed: None,
     };
     let reason = stop
         .reason

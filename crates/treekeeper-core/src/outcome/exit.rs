@@ -84,6 +84,7 @@ impl Exit {
             | Ending::Repinned
             | Ending::Unpinned { .. } => Exit::Done,
             Ending::Refused(Refusal::Stopped | Refusal::NotOnlyPaused) => Exit::Stopped,
+            Ending::Refused(Refusal::OtherHold) => Exit::Stale,
             Ending::Refused(_) | Ending::Failed(_) => Exit::Error,
             Ending::Unknown(_) => Exit::Unknown,
         }

@@ -233,6 +233,28 @@ impl Facts {
         deployed.any(|it| self.branch.is_newer(it, Some(commit)) && self.rejection(stage, it).is_none())
     }
 
+    /// Returns the commits up to `commit` that any cluster of a stage lacks, newest first.
+    pub fn admitted_by(&self, stage: usize, commit: &Revision) -> Vec<Revision> {
+        let lacks = |member: &Member, candidate: &Revision| match member.current() {
+            // A force push has removed the cluster's commit, whose ancestors the cluster has too.
+            Some(removed) if self.branch.age(removed).is_none() => {
+                candidate == commit
+                    || self
+                        .divergences
+                        .get(removed)
+                        .is_some_and(|it| it.newer.contains(candidate))
+            }
+            // The commit of a cluster that was never read says nothing.
+            None if member.unavailable.is_some() => candidate == commit,
+            current => self.branch.is_newer(candidate, current),
+        };
+        let older = self.branch.commits().iter().skip(self.branch.after(commit).len());
+        older
+            .filter(|it| self.members_of(stage).any(|member| lacks(member, it)))
+            .cloned()
+            .collect()
+    }
+
     /// Returns whether every reachable cluster of a stage had a commit that has failed nowhere, and one has left it.
     pub fn can_roll_back(&self, stage: usize, commit: &Revision) -> bool {
         let reachable = || self.members_of(stage).filter(|it| it.unavailable.is_none());

@@ -1,4 +1,4 @@
-//! Accepts operators' actions from the API and from forms, and responds with the action and its id.
+//! Accepts operators' actions from the API, and responds with the action and its id.
 
 use std::sync::Arc;
 
@@ -17,10 +17,6 @@ use treekeeper_sync::action::{ActionKind, ActionRequest};
 use super::gate::Caller;
 use super::{RequestContext, answer};
 use crate::supervisor::Submitted;
-
-/// The id of an action, attached to the response for the page that follows.
-#[derive(Clone, Debug)]
-pub(super) struct ActionId(pub(super) String);
 
 /// Handles an action that is posted to the API.
 pub(super) async fn post(
@@ -52,7 +48,7 @@ pub(super) fn request(
 }
 
 /// Submits the action of an authorized caller.
-pub(super) async fn take(
+async fn take(
     context: &RequestContext,
     caller: &Caller,
     kind: ActionKind,
@@ -89,9 +85,7 @@ pub(super) async fn take(
             problem: Some(problem),
         }) => answer::problem_of_action(&problem, &entry),
         Ok(Submitted { entry, problem: None }) => {
-            let mut response = answer::json(StatusCode::ACCEPTED, &Reply::ok(entry.report()));
-            response.extensions_mut().insert(ActionId(entry.id));
-            response
+            answer::json(StatusCode::ACCEPTED, &Reply::ok(entry.report()))
         }
     }
 }

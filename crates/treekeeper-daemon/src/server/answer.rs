@@ -96,7 +96,8 @@ fn with_details(mut response: Response, reply: &Reply<Messages>) -> Response {
     response
 }
 
-fn status_of(problem: &Problem) -> StatusCode {
+/// Returns the HTTP status of a problem.
+pub(super) fn status_of(problem: &Problem) -> StatusCode {
     match problem.kind {
         Kind::Usage => StatusCode::BAD_REQUEST,
         Kind::Absent => StatusCode::NOT_FOUND,

@@ -11,6 +11,7 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
 };
@@ -251,7 +252,7 @@ impl RequestContext {
         let facts = self.fleet.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(caller, &facts, &resolved, role)?;
-        let entry = self.fleet.grant(resolved, facts).await?;
+        let entry = self.fleet.grant(audit::new_id(), resolved, facts).await?;
         let problem = match entry.state {
             ActionState::Succeeded => None,
             ActionState::Refused => Some(Problem::refused(&entry.result)),

@@ -22,6 +22,7 @@ use treekeeper_sync::remedies::{Command, sentence};
 
 use super::hook::{self, Refusal};
 use super::oidc::Rejection;
+use super::pages::forms::refilled;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
 use crate::supervisor::Disclosure;
@@ -33,8 +34,8 @@ const BODY_MAX: Duration = Duration::from_secs(5);
 /// How long a route may take to respond.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
-/// The timeout of a sign-in route, which is longer than all its requests to the provider may take together.
-const SIGN_ON_MAX: Duration = Duration::from_secs(45);
+/// The timeout of a sign-in route and of a form, which is longer than all their steps may take together.
+const SLOW_ANSWER_MAX: Duration = Duration::from_secs(45);
 
 /// The access policy of a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -173,6 +174,9 @@ pub(super) async fn admit(
     let (parts, body) = request.into_parts();
     let caller = match admitted(&context, policy, scope, &parts).await {
         Ok(holder) => Caller { holder, generation },
+        Err(refused) if matches!(policy, AccessPolicy::Form(_)) => {
+            return with_input(*refused, &context, Request::from_parts(parts, body)).await;
+        }
         Err(refused) => return *refused,
     };
     let mut request = Request::from_parts(parts, body);
@@ -194,10 +198,9 @@ pub(super) async fn admit(
         return with_timeout_and_recovery(next.run(request), hook::BODY_MAX, outage).await;
     }
 
-    let limit = if policy == AccessPolicy::SigningOn {
-        SIGN_ON_MAX
-    } else {
-        ANSWER_MAX
+    let limit = match policy {
+        AccessPolicy::SigningOn | AccessPolicy::Form(_) => SLOW_ANSWER_MAX,
+        _ => ANSWER_MAX,
     };
     let is_for_viewers = matches!(
         policy,
@@ -217,6 +220,20 @@ pub(super) async fn admit(
         response.extensions_mut().insert(caller);
     }
     response
+}
+
+/// Adds the address of a form with its input to the refusal of a user who has to sign in first.
+async fn with_input(mut refused: Response, context: &RequestContext, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    if refused.status() == StatusCode::UNAUTHORIZED
+        && parts.uri.path() != "/refresh"
+        && let Ok(Ok(bytes)) = tokio::time::timeout(BODY_MAX, to_bytes(body, BODY_BYTES_MAX)).await
+    {
+        let page = format!("{}{}", context.prefix.cluster, parts.uri.path());
+        let form = refilled(&page, &String::from_utf8_lossy(&bytes));
+        refused.extensions_mut().insert(form);
+    }
+    refused
 }
 
 fn peer_of(context: &RequestContext, request: &Request) -> IpAddr {

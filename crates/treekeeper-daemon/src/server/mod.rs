@@ -42,6 +42,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use limits::Limiter;
 use metrics::ResponseCounters;
+use pages::forms::submit::Submissions;
 use prefix::Prefix;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -107,6 +108,7 @@ pub struct Server {
     answered: ResponseCounters,
     requests: Limiter,
     mistakes: Limiter,
+    submissions: Submissions,
 }
 
 /// The context of one request: the server, and the cluster that the request is about.
@@ -185,6 +187,7 @@ impl Server {
             answered: ResponseCounters::default(),
             requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
             mistakes: Limiter::new(MISTAKES_MAX, Duration::from_secs(60)),
+            submissions: Submissions::default(),
         }
     }
 

@@ -13,8 +13,7 @@ use treekeeper_sync::access::Role;
 
 use super::gate::{AccessPolicy, Caller, RouteContent, RouteScope, admit};
 use super::metrics::{self, MetricSources};
-use super::pages::fleet_actions::FORMS;
-use super::pages::orders::ACTION_FORMS;
+use super::pages::forms;
 use super::pages::refused::for_people;
 use super::{RequestContext, Server, answer, assets, hook, login, operations, pages, prefix, sign_on};
 
@@ -24,17 +23,10 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// Returns every route's path, access policy and handler.
 fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
-    let forms = ACTION_FORMS.into_iter().map(|act| {
-        let methods = get(pages::orders::show_form).post(pages::orders::submit);
-        (act.address, AccessPolicy::Form(act.kind.least_role()), methods)
-    });
-    let fleet_forms = FORMS.into_iter().map(|form| {
-        let methods = get(pages::fleet_forms::show_form).post(pages::fleet_forms::submit);
-        (
-            form.address,
-            AccessPolicy::Form(form.kind.role()),
-            methods.layer(Extension(form)),
-        )
+    let forms = forms::ROUTES.iter().map(|(path, form, place)| {
+        let methods = get(forms::page::show_form).post(forms::submit::submit);
+        let policy = AccessPolicy::Form(form.kind().least_role());
+        (path.as_str(), policy, methods.layer(Extension((*form, *place))))
     });
 
     let others = vec![
@@ -53,11 +45,6 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         ("/logout", AccessPolicy::Anonymous, post(login::end)),
         ("/", AccessPolicy::Readers, get(pages::fleet::front)),
         ("/fleet", AccessPolicy::Readers, get(pages::fleet::fleet)),
-        (
-            "/fleet/result",
-            AccessPolicy::Readers,
-            get(pages::fleet_result::page),
-        ),
         (
             "/fleet/commit",
             AccessPolicy::Readers,
@@ -83,12 +70,7 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
 
     let api = operations::entries()
         .map(|(operation, methods)| (operation.path, AccessPolicy::May(operation.role), methods));
-    others
-        .into_iter()
-        .chain(api)
-        .chain(forms)
-        .chain(fleet_forms)
-        .collect()
+    others.into_iter().chain(api).chain(forms).collect()
 }
 
 /// Returns all routes behind their gates.

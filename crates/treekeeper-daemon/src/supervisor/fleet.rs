@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant;
 use treekeeper_app::promotion::trees::TreeReader;
 use treekeeper_app::promotion::unreceived::unreceived_warning;
@@ -79,7 +78,7 @@ impl Fleet {
     }
 
     /// Fetches every source, and waits a moment for that.
-    async fn refresh(&self) {
+    pub async fn refresh(&self) {
         let all = join_all(self.sources.iter().map(|(source, _)| source.refresh()));
         let _ = tokio::time::timeout(FETCH_MAX, all).await;
     }
@@ -292,6 +291,7 @@ impl Fleet {
     /// The clusters did not respond in time, so the outcome is unknown.
     pub async fn grant(
         self: &Arc<Fleet>,
+        id: String,
         request: CommitRequest,
         facts: Facts,
     ) -> Result<AuditEntry, Problem> {
@@ -305,10 +305,12 @@ impl Fleet {
                     .ok_or_else(|| Problem::error("the configuration was reloaded during the action"))?;
                 Ok(cluster.handle.settings.borrow().syncer.connection.clone())
             };
-            let entry = grant::store_decision(&request, &facts, connection).await;
-            let concerned = grant::concerned(&request, &facts).filter_map(|it| fleet.cluster(&it.name));
-            concerned.for_each(|cluster| cluster.handle.journal.note_action(&entry));
-            entry
+            let note = |name: &str, entry: &AuditEntry| {
+                if let Some(cluster) = fleet.cluster(name) {
+                    cluster.handle.journal.note_action(entry);
+                }
+            };
+            grant::store_decision(&id, &request, &facts, connection, note).await
         });
 
         let entry = tokio::time::timeout(GRANT_MAX, stored)
@@ -333,18 +335,12 @@ impl Fleet {
             clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
             // An action that takes the cluster lock is queued for each leader; the others run here.
             if running.request().action.takes_lock() {
-                let id = audit::new_id();
                 let queue = async |cluster: &Cluster| {
-                    running.note(
-                        &cluster.name,
-                        cluster
-                            .handle
-                            .submit_as(&id, running.request().clone())
-                            .await
-                            .entry,
-                    )
+                    if let Some(request) = running.request_for(&cluster.name) {
+                        let submitted = cluster.handle.submit_as(&running.id, request.clone()).await;
+                        running.note(&cluster.name, submitted.entry);
+                    }
                 };
-                clusters.retain(|it| running.is_for(&it.name));
                 return stream::iter(clusters)
                     .for_each_concurrent(SESSIONS_MAX, &queue)
                     .await;

@@ -18,6 +18,7 @@ use treekeeper_model::ZnodePath;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::Schedule;
 
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
@@ -135,8 +136,8 @@ impl Handle {
         self.submit_as(&audit::new_id(), request).await
     }
 
-    /// Like [`Handle::submit`], under an id that the actions of several clusters share.
-    pub(super) async fn submit_as(&self, id: &str, request: ActionRequest) -> Submitted {
+    /// Like [`Handle::submit`], under the id of a form or of an action on several clusters.
+    pub async fn submit_as(&self, id: &str, request: ActionRequest) -> Submitted {
         let (answer, answered) = oneshot::channel();
         let entry = AuditEntry::of(id, Timestamp::now(), &request);
         let asked = PendingAction {
@@ -157,6 +158,13 @@ impl Handle {
             entry: entry.concluded(&(&problem).into(), Timestamp::now()),
             problem: Some(problem),
         })
+    }
+
+    /// Remembers the outcome of an action that has not reached the cluster, or not in time, unless another one is known.
+    pub fn note_unconfirmed(&self, entry: &AuditEntry) {
+        if self.journal.action(&entry.id).is_none() {
+            self.journal.note_action(entry);
+        }
     }
 
     /// Returns a recent action that this replica has accepted or run, even if the audit log could not be written.
@@ -190,6 +198,11 @@ impl Handle {
     /// Returns whether the last observation shows a pause of the hosts.
     pub fn are_hosts_paused(&self) -> bool {
         self.snapshot().report.has(Kind::HostsPaused)
+    }
+
+    /// Returns the settings for automatic syncs and self-healing.
+    pub fn schedule(&self) -> Schedule {
+        self.settings.borrow().schedule
     }
 
     /// Returns whether the configuration has `[solr]`.

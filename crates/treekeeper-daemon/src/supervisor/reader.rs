@@ -131,6 +131,21 @@ impl Reader {
         received(self.subscribe(query)?).await
     }
 
+    /// Like [`Reader::read`], but never with an answer whose computation began before this call.
+    ///
+    /// # Errors
+    /// See [`Reader::read`].
+    pub async fn read_anew(&self, query: Query) -> Result<Arc<Answer>, Problem> {
+        let answers = || self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        // Waiting for the earlier computation keeps their number bounded.
+        let earlier = answers().get(&query).cloned();
+        if let Some(earlier) = earlier {
+            let _ = received(earlier.clone()).await;
+            answers().retain(|_, answer| !answer.same_channel(&earlier));
+        }
+        self.read(query).await
+    }
+
     /// Answers [`Query::History`] for a page that is loaded after every change of the status. The history is read again
     /// only after a sync or a failure, or once a minute.
     ///

@@ -172,6 +172,7 @@ pub(super) async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) ->
         action,
         by: "operator".to_owned(),
         reason: None,
+        reviewed: None,
     };
     let queued = queue(connection.session(), &request, &service.runtime().new_id(), None).await;
     connection.close().await;

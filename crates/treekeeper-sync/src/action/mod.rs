@@ -6,6 +6,7 @@ mod bodies;
 mod overrides;
 mod path_text;
 mod pause_end;
+mod reviewed;
 mod step;
 
 use std::fmt;
@@ -26,6 +27,7 @@ pub use bodies::{
 pub use overrides::{AfterInterruption, Declaration, Deployer, Override, OverrideKind, Overrides};
 pub use path_text::{PathText, root as managed_root};
 pub use pause_end::PauseEnd;
+pub use reviewed::Reviewed;
 pub use step::{Step, StepAction, StepKind, Subject};
 
 macro_rules! actions {
@@ -127,6 +129,9 @@ pub struct ActionRequest {
     /// The actor, or the name of a token.
     pub by: String,
     pub reason: Option<Reason>,
+    /// The preview that a form's action is bound to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reviewed: Option<Reviewed>,
 }
 
 impl ActionKind {
@@ -175,6 +180,7 @@ impl ActionKind {
             action,
             by: by.to_owned(),
             reason: reason.as_deref().map(Reason::new),
+            reviewed: None,
         })
     }
 }

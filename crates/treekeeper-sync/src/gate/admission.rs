@@ -27,6 +27,8 @@ pub struct Admission {
     /// The times of the syncs that the rollback undoes, in milliseconds by the server's clock: it removes the roots
     /// created then.
     pub undone_syncs: Vec<RangeInclusive<i64>>,
+    /// Whether the rollback repeats, without its removals, one that has matched its preview.
+    pub is_reviewed: bool,
     /// For a rollback, the syncs in the history, oldest first.
     pub past_syncs: Vec<PastSync>,
     /// The znodes as they were before the undone syncs overwrote them, from their backups.

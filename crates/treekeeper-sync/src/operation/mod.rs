@@ -60,7 +60,7 @@ pub use types::restricted::Restricted;
 pub use types::saving::{Backup, BackupRules, Store, Unsaved};
 pub use types::scope::Scope;
 pub use types::shell::{Absent, AbsentNodes, Depth, FilesRequest, Pending, Shell};
-pub use types::stale::Stale;
+pub use types::stale::{PREVIEW_OUTDATED, Stale};
 
 /// How often a plan is made again when the tree changes under it (docs/internals/protocol.md).
 pub const REPLANS_MAX: usize = 5;

@@ -1,7 +1,7 @@
 //! A sync, a rollback or an `apply` as data, with the overrides that let it pass its blockers.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{OnDrift, Revision};
+use treekeeper_model::{CommandLine, OnDrift, Revision};
 
 use super::command::Command;
 use crate::action::{
@@ -81,6 +81,11 @@ impl SyncCommand {
             self.overrides = self.overrides.union(&options.into_iter().collect());
         }
         Some(self)
+    }
+
+    /// Returns the command as it is typed.
+    pub fn command_line(self) -> Option<CommandLine> {
+        self.step(StepKind::Act, "").command()
     }
 
     /// Returns the step that runs the command. It names the commit, so that its overrides cannot apply to a later one.

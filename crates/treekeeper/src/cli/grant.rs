@@ -262,7 +262,8 @@ fn store(
         Some(cluster) => cluster.connection(),
         None => unreachable!("the facts are those of these settings"),
     };
-    let entry = block_on(async |_| Ok(store_decision(request, facts, connection).await))?;
+    let id = treekeeper_app::operate::audit::new_id();
+    let entry = block_on(async |_| Ok(store_decision(&id, request, facts, connection, |_, _| ()).await))?;
     print_action(&entry, global.json, global.quiet)
 }
 

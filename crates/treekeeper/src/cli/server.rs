@@ -189,6 +189,7 @@ impl Daemon {
             action,
             by: String::new(),
             reason: reason.as_deref().map(treekeeper_model::Reason::new),
+            reviewed: None,
         }))?;
         if !entry.is_pending() || until == WaitUntil::Accepted {
             return Ok(entry);

@@ -69,6 +69,7 @@ impl FleetSelectionArgs {
             action,
             by: actor(),
             reason: options.why.reason.as_deref().map(treekeeper_model::Reason::new),
+            reviewed: None,
         };
 
         let report = match server.daemon(global)? {

@@ -162,6 +162,7 @@ fn by_jim(action: Action) -> ActionRequest {
         action,
         by: "jim".to_owned(),
         reason: None,
+        reviewed: None,
     }
 }
 

@@ -14,7 +14,7 @@ use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::engine::{self, Connection, Job, UpdateStream, drive, updates};
 use treekeeper_app::settings::Settings;
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::intervention::{Command, Ending, Intervention};
 use treekeeper_sync::operation::{Event, Outcome, Receipt, Timestamp};
 use treekeeper_testkit::waiting;
 
@@ -121,9 +121,7 @@ fn consecutive_operations_reuse_the_same_session() {
     let stop = Command::Stop { reason: None };
     let stopped = wait(engine::intervene(
         &mut connection,
-        stop,
-        "a-test",
-        Timestamp::now(),
+        Intervention::new(stop, "a-test", Timestamp::now()),
     ));
     assert!(matches!(stopped, Ending::Stopped { already: false, .. }));
     engine.fixture.commit_tree("/a\n  x = 3\n");
@@ -137,9 +135,7 @@ fn consecutive_operations_reuse_the_same_session() {
     };
     let resumed = wait(engine::intervene(
         &mut connection,
-        resume,
-        "a-test",
-        Timestamp::now(),
+        Intervention::new(resume, "a-test", Timestamp::now()),
     ));
     assert!(matches!(resumed, Ending::Resumed { .. }));
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));

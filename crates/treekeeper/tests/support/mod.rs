@@ -12,6 +12,7 @@ pub mod commands;
 pub mod documents;
 pub mod fixture;
 pub mod foreground;
+pub mod forms;
 pub mod in_process;
 pub mod keys;
 pub mod leaves;

@@ -5,7 +5,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Revision, Zxid};
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, Replica, create_own};
-use treekeeper_sync::operation::{Depth, Failure, Timestamp};
+use treekeeper_sync::operation::{Depth, Failure, Outcome, Timestamp};
 use treekeeper_sync::reconciler::HealScope;
 use treekeeper_sync::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_sync::remedies::Command;
@@ -163,8 +163,12 @@ impl<P: Process> Daemon<P> {
         // An abort that came too late to prevent the sync does not count.
         self.was_aborted &= !receipt.is_some_and(|it| it.outcome.is_success());
         match receipt {
-            // The status shows the pause itself, and the commit as pending.
-            Some(receipt) if receipt.has_yielded_to_pause() => self.resolve_newest(cancel).await,
+            // Neither a pause nor an outdated preview is a blocker of the commit, which the status shows as pending.
+            Some(receipt)
+                if receipt.has_yielded_to_pause() || matches!(receipt.outcome, Outcome::Stale(_)) =>
+            {
+                self.resolve_newest(cancel).await
+            }
             Some(receipt) if !matches!(request.action, Action::Restore(_)) => {
                 self.note_sync(receipt, began, SyncOrigin::Requested, choice, cancel)
                     .await;

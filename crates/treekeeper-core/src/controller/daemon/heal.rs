@@ -73,7 +73,8 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::CompareBy(self.now()));
                 break;
             }
-            if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
+            let is_outdated = matches!(receipt.outcome, Outcome::Stale(_));
+            if !receipt.outcome.is_success() && !is_outdated && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next().map(String::from);
                 self.heal_blockers = reasons::codes(&receipt);

@@ -195,6 +195,7 @@ impl<P: Process> Daemon<P> {
             action: Action::Stop,
             by: note.map_or(&self.rules.actor, |note| &note.by).clone(),
             reason: None,
+            reviewed: None,
         };
         let service = self.service.acting(&request, None);
         for command in commands {

@@ -247,6 +247,7 @@ impl<S: Service> Watch<'_, S> {
                 action: Action::Stop,
                 by: HEALTH_CHECK.to_owned(),
                 reason: None,
+                reviewed: None,
             };
             let ending = self
                 .service

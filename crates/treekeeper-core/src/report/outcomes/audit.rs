@@ -41,6 +41,9 @@ pub struct AuditEntry {
     pub exit_code: Option<u8>,
     /// The commit that the action deployed, or tried to deploy.
     pub commit: Option<String>,
+    /// The number of the backup that the action made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<u64>,
     /// The messages that the local command would print.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<Message>,
@@ -106,6 +109,7 @@ impl AuditEntry {
             finished_at: None,
             exit_code: None,
             commit: None,
+            backup: None,
             messages: Vec::new(),
         }
     }
@@ -142,6 +146,7 @@ impl AuditEntry {
             finished_at: Some(utc(at)),
             exit_code: Some(conclusion.exit as u8),
             commit: conclusion.commit.as_ref().map(ToString::to_string),
+            backup: conclusion.backup,
             messages,
             ..self
         }

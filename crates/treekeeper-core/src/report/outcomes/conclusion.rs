@@ -36,6 +36,8 @@ pub struct Conclusion {
     pub lines: Vec<Line>,
     /// The commit that the action deployed, or tried to deploy.
     pub commit: Option<Revision>,
+    /// The number of the backup that the action made.
+    pub backup: Option<u64>,
 }
 
 impl Conclusion {
@@ -63,6 +65,7 @@ impl Conclusion {
             result: result.map_or("", Line::text).to_owned(),
             lines,
             commit: None,
+            backup: None,
         }
     }
 
@@ -115,6 +118,8 @@ impl Conclusion {
             ended.lines.extend(summary::pin(receipt));
         }
         ended.commit.clone_from(&receipt.revision);
+        let backup = receipt.backup.as_ref().filter(|backup| backup.znodes > 0);
+        ended.backup = backup.and_then(|backup| backup.number);
         ended
     }
 

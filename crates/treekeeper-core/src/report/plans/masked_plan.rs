@@ -3,9 +3,10 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{HashKey, ZnodePath};
-use treekeeper_sync::action::Step;
+use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt};
 use treekeeper_sync::plan::display::{Colour, change_lines, rest_lines, summary};
@@ -135,6 +136,11 @@ impl MaskedPlan {
         self.kind
     }
 
+    /// Returns whether the plan is that of a command's run or dry run.
+    pub fn is_dry_run(&self) -> bool {
+        matches!(self.kind, PlanKind::Run(_))
+    }
+
     /// Returns the outcome of the operation.
     pub fn ending(&self) -> Ending {
         Ending::of(&self.receipt)
@@ -184,6 +190,11 @@ impl MaskedPlan {
             }
             PlanKind::Pending | PlanKind::Run(_) => ending::steps(&self.receipt, self.command()),
         }
+    }
+
+    /// Returns the state that an action must find in order to apply this plan.
+    pub fn reviewed(&self, cluster: &ClusterReading) -> Reviewed {
+        Reviewed::of(cluster, &self.plan)
     }
 
     /// Returns the summary line; `None` if no plan was made.

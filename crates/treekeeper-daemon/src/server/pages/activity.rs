@@ -10,7 +10,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
@@ -100,29 +99,6 @@ impl Row {
             text: entry.sentence().into(),
             by: format!("{}, action {}", entry.by, entry.id),
         }
-    }
-
-    /// Returns the rows of an action and of its warnings and hints.
-    pub(super) fn of_outcome(entry: &AuditEntry) -> Vec<Row> {
-        let advice = entry.lines().into_iter().filter_map(|line| match line {
-            Line::Warning(text) => Some((WAIT, "warning", text.into())),
-            Line::Hint(text) => Some((PLAIN, "hint", text)),
-            Line::Problem { word, text, .. } if text != entry.result => {
-                Some((BAD, word.into_str(), text.into()))
-            }
-            _ => None,
-        });
-        let row = |(tone, word, text)| Row {
-            at: entry.at.clone(),
-            tone,
-            word,
-            text,
-            by: String::new(),
-        };
-        [Row::of_action(entry)]
-            .into_iter()
-            .chain(advice.map(row))
-            .collect()
     }
 }
 

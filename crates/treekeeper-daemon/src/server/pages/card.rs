@@ -6,7 +6,7 @@ use treekeeper_core::report::fleet::{ClusterReport, StageReport};
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::Quotations;
 use treekeeper_core::status::{ClusterStatus, Condition, Kind, State};
-use treekeeper_model::{Phrase, Revision, SpanKind, counted, phrase};
+use treekeeper_model::{Phrase, Revision, counted, phrase};
 use treekeeper_sync::action::Step;
 
 use super::commit::Commit;
@@ -140,15 +140,13 @@ impl Row {
 
     fn is_like(&self, other: &Row) -> bool {
         // Times are not compared, since a hold reaches the clusters one by one.
-        let timeless =
-            |cause: &Phrase| cause.replacing(|_, kind| (*kind == SpanKind::Time).then(Phrase::default));
         let slots = |row: &Row| {
             let commit = row.commit.as_ref().map(|commit| commit.id.clone());
             (
                 row.state,
                 row.tone,
                 commit,
-                row.cause.as_ref().map(timeless),
+                row.cause.as_ref().map(sentences::timeless),
                 row.step(),
             )
         };

@@ -11,6 +11,7 @@ use treekeeper_core::promotion::Facts;
 use treekeeper_model::{Phrase, Revision};
 
 use super::card::Card;
+use super::forms::outcome::{RUNNING, Submitted};
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
 use super::{BAD, Frame, GOOD, Part, WAIT, commit, overview, show};
@@ -30,6 +31,8 @@ const DESCRIBED_MAX: usize = 64;
 #[template(path = "fleet.html")]
 struct FleetPage {
     frame: Frame,
+    /// The outcome of the action that was just submitted.
+    answers: Vec<super::activity::Row>,
     /// Why a person is needed.
     attention: Option<Phrase>,
     /// The color of the headline.
@@ -45,12 +48,12 @@ struct FleetPage {
 pub(crate) async fn front(
     context: Extension<Arc<RequestContext>>,
     caller: Extension<Caller>,
-    asked: Query<overview::OverviewParams>,
+    asked: Query<Submitted>,
 ) -> Response {
     if context.is_chosen {
         overview::overview(context, caller, asked).await
     } else {
-        fleet(context, caller).await
+        fleet(context, caller, asked).await
     }
 }
 
@@ -58,7 +61,10 @@ pub(crate) async fn front(
 pub(crate) async fn fleet(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
+    Query(submitted): Query<Submitted>,
 ) -> Response {
+    let answers = submitted.rows(&context, &caller).await;
+
     // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.facts());
     let known = commit::read(&context, mentioned(&context, &rows)).await;
@@ -75,6 +81,7 @@ pub(crate) async fn fleet(
     let attention = report.attention();
     let page = FleetPage {
         frame,
+        answers,
         tone: match &attention {
             None => GOOD,
             Some(_) if stages.iter().any(|card| card.tone() == BAD) => BAD,
@@ -120,6 +127,10 @@ fn rows(facts: &Facts) -> Vec<Revision> {
 }
 
 impl FleetPage {
+    fn is_running(&self) -> bool {
+        self.answers.iter().any(|row| row.word == RUNNING)
+    }
+
     /// Returns the words of the headline, which are wrapped whole although names have hyphens.
     fn words(&self, headline: &Phrase) -> Vec<String> {
         let parts = self.frame.phrase(headline).into_iter();

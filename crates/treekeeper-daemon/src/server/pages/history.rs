@@ -15,7 +15,7 @@ use treekeeper_model::{Revision, printable};
 use treekeeper_sync::action::ActionKind;
 
 use super::changes::{ChangeRange, Changes};
-use super::review::{Review, read_optional};
+use super::review::read_optional;
 use super::timeline::{Row, Timeline};
 use super::{Frame, may, show};
 use crate::server::gate::Caller;
@@ -126,13 +126,14 @@ pub(crate) async fn deployment(
     let status = context.handle.snapshot().report;
     let row = Row::new(known, commits, &status, status.commit().map(Revision::as_str));
 
-    // Plan the rollback, and hide its button if no override would get it accepted: such a plan has no
-    // `Review`. The button stays if the query fails or takes long, because its form plans again.
+    // Plan the rollback, and hide its button if no override would get it accepted.
+    // The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
     if may_go_back && row.is_deployment && !row.is_deployed {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
-        may_go_back = planned
-            .is_none_or(|answer| matches!(&*answer, Answer::Plan(plan, _) if Review::of(plan).is_some()));
+        may_go_back = planned.is_none_or(
+            |answer| matches!(&*answer, Answer::Plan(plan, _) if plan.attempt().accepted().is_some()),
+        );
     }
 
     show(

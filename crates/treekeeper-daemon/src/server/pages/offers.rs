@@ -9,7 +9,7 @@ use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::operation::Timestamp;
 
-use super::fleet_actions::Form;
+use super::forms::{Form, Place};
 use super::steps::Button;
 use crate::server::RequestContext;
 use crate::server::form::address;
@@ -183,9 +183,12 @@ impl<'a> Offers<'a> {
         let subject = [stage, &format!("{commit:.12}")].join(" ");
         Offer {
             is_approval: kind == ActionKind::Approve,
-            title: form.title.to_owned(),
-            label: format!("{} {}", form.title, subject.trim()),
-            address: address(form.address, &[("stage", stage), ("commit", commit)]),
+            title: form.title().to_owned(),
+            label: format!("{} {}", form.title(), subject.trim()),
+            address: address(
+                &form.address(Place::Fleet),
+                &[("stage", stage), ("commit", commit)],
+            ),
             style: if kind == ActionKind::Approve { "" } else { "plain" },
         }
     }

@@ -1,14 +1,12 @@
 //! The overview page: one headline, its cause and the next step, whatever else needs attention, and the last deployments.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use serde::Deserialize;
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
@@ -22,9 +20,10 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
+use super::forms::outcome::Submitted;
+use super::forms::{Form, Place};
 use super::hosts::{rank, since, tone};
 use super::incident::Incident;
-use super::orders::ActionForm;
 use super::solr::Collections;
 use super::steps::StepView;
 use super::timeline::Timeline;
@@ -37,16 +36,6 @@ use crate::supervisor::Snapshot;
 const HOSTS_MAX: usize = 10;
 /// Reasons and contested znodes on the page.
 const LINES_MAX: usize = 10;
-/// How long the page waits for the outcome of an action: it must also work without ZooKeeper.
-const ACTION_READ_MAX: Duration = Duration::from_secs(1);
-
-/// The query parameters of the overview.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct OverviewParams {
-    /// The id of the action that was just submitted.
-    order: String,
-}
 
 /// The page at `/`.
 #[derive(Template)]
@@ -70,7 +59,7 @@ struct Overview {
     codes: Vec<&'static str>,
     solr: Option<Collections>,
     /// The forms that the caller may use besides the next steps.
-    forms: Vec<ActionForm>,
+    forms: Vec<Form>,
 
     incident: Option<Incident>,
     steps: Vec<StepView>,
@@ -137,24 +126,10 @@ impl HostView {
 pub(crate) async fn overview(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(mut params): Query<OverviewParams>,
+    Query(submitted): Query<Submitted>,
 ) -> Response {
+    let answers = submitted.rows(&context, &caller).await;
     let snapshot = context.handle.snapshot();
-
-    // The outcome of an action can quote both sides of a conflict.
-    if context.shows_only_status() {
-        params.order.clear();
-    }
-
-    // `order` is the id of the action that a form has just submitted. This replica's own record of it is the
-    // fallback if the lookup fails or takes long.
-    let mut action = context.handle.action(&params.order);
-    if !params.order.is_empty()
-        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, context.action(&params.order)).await
-    {
-        action = Some(read);
-    }
-
     let report = &snapshot.report;
     let may = |role| may(&context, &caller, role);
     let mut ids = report.commits();
@@ -172,7 +147,7 @@ pub(crate) async fn overview(
 
     let page = Overview {
         commits: commits(report, &known),
-        answers: action.iter().flat_map(Note::of_outcome).collect(),
+        answers,
         incident,
         solr,
         timeline,
@@ -181,7 +156,7 @@ pub(crate) async fn overview(
             .iter()
             .map(|step| StepView::new(step, may))
             .collect(),
-        forms: forms(report).filter(|form| may(form.kind.role())).collect(),
+        forms: forms(report).filter(|form| may(form.kind().role())).collect(),
 
         ..page(
             Frame::new(&context, &caller, "/", "Overview")
@@ -388,17 +363,19 @@ fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
 }
 
 /// Returns the forms that hold back the daemon's own work, if it may have any.
-fn forms(report: &ClusterStatus) -> impl Iterator<Item = ActionForm> {
+fn forms(report: &ClusterStatus) -> impl Iterator<Item = Form> {
     let is_held = report.is_held() || report.has(Kind::Applying);
     let may_pause = !is_held && report.failed_tree().is_none();
     // A standby cannot see whether the leader is working on a pending commit.
     let may_be_running = report.known.busy.is_some()
         || report.has(Kind::Applying)
         || (report.has(Kind::Behind) && !report.is_leader());
-    [may_pause.then_some("pause"), may_be_running.then_some("abort")]
-        .into_iter()
-        .flatten()
-        .filter_map(ActionForm::named)
+    [
+        may_pause.then_some(Form::Pause),
+        may_be_running.then_some(Form::Abort),
+    ]
+    .into_iter()
+    .flatten()
 }
 
 #[cfg(test)]

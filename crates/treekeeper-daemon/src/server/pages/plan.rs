@@ -1,4 +1,4 @@
-//! The plan and drift pages, and the plan outline that the rollback form also shows.
+//! The plan and drift pages, and the plan outline that forms also show.
 
 use std::sync::Arc;
 
@@ -14,13 +14,12 @@ use treekeeper_core::outcome::blockers;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
-use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, Revision, counted};
 use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::Blocker;
 
 use super::changes::{ChangeRange, Changes};
 use super::commit::Commit;
-use super::review::Review;
 use super::steps::{Button, StepView};
 use super::{Frame, may, show};
 use crate::server::gate::Caller;
@@ -74,23 +73,15 @@ pub(super) struct Outline {
     pub(super) remedies: Vec<Phrase>,
     pub(super) warnings: Vec<String>,
     pub(super) changes: Changes,
-    /// The action that applies the plan, if any would be accepted.
-    pub(super) review: Option<Review>,
 }
 
 impl Outline {
     /// Returns the outline of a plan; for drift, it includes the last write of each znode.
     pub(super) fn of(plan: &MaskedPlan, places: &SourceLines, part: ChangeRange<'_>) -> Outline {
         let ending = plan.ending();
-        let found = plan.blockers();
         let summary = plan.summary();
 
-        let reason = |reason: blockers::Reason| Reason {
-            code: reason.code.as_str(),
-            text: reason.text,
-            details: reason.details,
-        };
-        let mut reasons: Vec<Reason> = blockers::reasons(found).into_iter().map(reason).collect();
+        let mut reasons = Reason::of(plan.blockers());
 
         // Without blockers, show why the operation ended, for example with an error.
         if reasons.is_empty() {
@@ -118,23 +109,40 @@ impl Outline {
                     .phrase()
                 })
                 .collect(),
-            // The review is the command that would apply this plan, with the overrides that it needs.
-            review: Review::of(plan),
-            warnings: ending
-                .warnings
-                .into_iter()
-                .chain(planned_reloads(&ending.reloads))
-                .collect(),
+            warnings: Outline::warnings(plan),
             changes: Changes::of(plan, part).written(places),
         }
     }
 
-    /// Returns the outline of the sync that follows the removal of the pin, which needs no review of its own.
-    pub(super) fn after_unpin(mut self) -> Outline {
-        self.reasons.retain(|reason| reason.code != Code::PINNED.as_str());
+    /// Returns the warnings of a plan, and the reloads that follow it.
+    pub(super) fn warnings(plan: &MaskedPlan) -> Vec<String> {
+        let ending = plan.ending();
+        ending
+            .warnings
+            .into_iter()
+            .chain(planned_reloads(&ending.reloads))
+            .collect()
+    }
+
+    /// Returns the outline for a form, which knows the blockers after its action and has the warnings at its button.
+    pub(super) fn in_form(mut self, blockers: &[Blocker]) -> Outline {
+        if self.is_planned || !blockers.is_empty() {
+            self.reasons = Reason::of(blockers);
+        }
         self.remedies.clear();
-        self.review = None;
+        self.warnings.clear();
         self
+    }
+}
+
+impl Reason {
+    fn of(blockers: &[Blocker]) -> Vec<Reason> {
+        let reason = |reason: blockers::Reason| Reason {
+            code: reason.code.as_str(),
+            text: reason.text,
+            details: reason.details,
+        };
+        blockers::reasons(blockers).into_iter().map(reason).collect()
     }
 }
 
@@ -190,12 +198,10 @@ async fn page(
     )
     .await;
     let outline = Outline::of(plan, places, part);
-    // A plan that no override would get accepted has no review, and so no button.
-    let review = outline.review.as_ref();
     let button = if is_drift {
         None
     } else {
-        review.map(Review::sync_button)
+        plan.attempt().accepted().as_ref().map(Button::of_sync)
     };
 
     // A page that shows only some of the changes links back to the whole plan.

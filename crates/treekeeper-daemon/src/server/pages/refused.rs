@@ -10,9 +10,11 @@ use axum::middleware::Next;
 use axum::response::Response;
 use treekeeper_model::code::Code;
 
+use super::forms::UnsentForm;
 use super::{Frame, show};
 use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
+use crate::server::form::address;
 use crate::server::gate::Caller;
 
 /// The page of a refusal.
@@ -24,6 +26,8 @@ struct Refused {
     details: RefusalDetails,
     /// Whether a token would help.
     needs_token: bool,
+    /// The sign-in that leads back to a form that was not submitted.
+    back_to_form: Option<String>,
     /// Whether the error is temporary.
     is_passing: bool,
 }
@@ -64,6 +68,10 @@ pub(crate) async fn for_people(
         },
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,
+        back_to_form: response
+            .extensions()
+            .get::<UnsentForm>()
+            .map(|form| address("/login", &[("next", &form.0)])),
         is_passing: status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS,
         details,
     };

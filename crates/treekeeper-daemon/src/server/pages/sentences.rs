@@ -3,7 +3,7 @@
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::HoldRow;
 use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{Phrase, SpanKind, phrase};
+use treekeeper_model::{NAMED_MAX, Phrase, SpanKind, listed, phrase};
 
 use super::Frame;
 
@@ -76,6 +76,38 @@ pub(super) fn hold(hold: &HoldRow) -> Phrase {
         author.unwrap_or_default(),
         reason.unwrap_or_default()
     )
+}
+
+/// Returns each sentence once. With several clusters, it names those that it is about. Times are not compared, since an
+/// action reaches the clusters one by one.
+pub(super) fn by_cluster<'a>(clusters: impl ExactSizeIterator<Item = (&'a str, Vec<Phrase>)>) -> Vec<Phrase> {
+    let is_alone = clusters.len() == 1;
+    let mut found: Vec<(Phrase, Vec<&str>)> = Vec::new();
+    for (name, sentences) in clusters {
+        for sentence in sentences {
+            match found
+                .iter_mut()
+                .find(|(other, _)| timeless(other) == timeless(&sentence))
+            {
+                Some((_, names)) => names.push(name),
+                None => found.push((sentence, vec![name])),
+            }
+        }
+    }
+    let named = |(sentence, names): (Phrase, Vec<&str>)| {
+        let sentence = sentence.without_ending(&['.']);
+        if is_alone {
+            sentence
+        } else {
+            phrase!("in {}, {}", listed(&names, NAMED_MAX), sentence)
+        }
+    };
+    found.into_iter().map(named).collect()
+}
+
+/// Returns a sentence without its times.
+pub(super) fn timeless(sentence: &Phrase) -> Phrase {
+    sentence.replacing(|_, kind| (*kind == SpanKind::Time).then(Phrase::default))
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{
     Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
 };
+use treekeeper_sync::remedies::SyncCommand;
 
 use crate::server::form::address;
 
@@ -50,6 +51,17 @@ impl StepView {
 }
 
 impl Button {
+    /// Returns the link to the form of a sync that would be accepted.
+    pub(super) fn of_sync(accepted: &SyncCommand) -> Button {
+        let is_override = accepted.overrides.overrides_anything();
+        Button {
+            title: sync_title(&accepted.overrides),
+            address: address("/orders/sync", &[("commit", accepted.commit.as_str())]),
+            role: if is_override { Role::Admin } else { Role::Operator },
+            is_plain: is_override,
+        }
+    }
+
     /// Returns the link that performs a step, if the dashboard has one.
     pub(super) fn of_step(step: &Step) -> Option<Button> {
         let (title, address) = match step.action.as_ref()? {
@@ -170,10 +182,6 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Phra
     let failed = status
         .failed_tree()
         .map(|failed| phrase!("the failed commit {} ({})", failed.commit, failed.reason()));
-    let held_by = |kinds: &[Kind]| {
-        let hold = kinds.iter().find_map(|kind| status.find(*kind))?;
-        Some(phrase!("nothing is deployed yet, because {}", hold.message()))
-    };
 
     let relapse = || {
         if status.has(Kind::Reverted) {
@@ -203,12 +211,7 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Phra
             "{} is live; check that this plan fixes the failure",
             failed?
         )),
-        ActionKind::Unpin => held_by(&[Kind::Stopped])
-            .or_else(relapse)
-            .or_else(|| held_by(&[Kind::SyncsPaused])),
-        ActionKind::Approve | ActionKind::Promote | ActionKind::Retry => {
-            held_by(&[Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused])
-        }
+        ActionKind::Unpin => relapse(),
         _ => None,
     }
 }

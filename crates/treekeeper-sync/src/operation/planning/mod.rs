@@ -74,6 +74,9 @@ pub async fn plan(
 ) -> Result<CheckedPlan, End> {
     let operation = reading.operation;
     let mut draft = Draft::default();
+    let mut unlimited = None;
+    // The plan of an earlier attempt has been compared with the preview, and this one can only be smaller.
+    let was_limited = progress.backup.is_limited;
     if !subject
         .deployment(reading)
         .is_some_and(|it| it.versions.only_notes())
@@ -85,6 +88,7 @@ pub async fn plan(
         // No rollback is refused for its backup. It overwrites as little as it can instead.
         if progress.must_limit_rollback() {
             progress.backup.is_limited = true;
+            unlimited = Some(draft.plan);
             draft = make_draft(run, reading, subject, &live, progress).await?;
             progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
         }
@@ -128,6 +132,9 @@ pub async fn plan(
         run.receipt.blockers.extend(blockers);
     } else if !blockers.is_empty() {
         return Err(End::with(Outcome::Refused(blockers)));
+    }
+    if !was_limited {
+        saved::check_reviewed(reading, [&plan, unlimited.as_ref().unwrap_or(&plan)], progress)?;
     }
     Ok(CheckedPlan {
         plan,

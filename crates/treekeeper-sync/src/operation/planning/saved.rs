@@ -1,17 +1,37 @@
-//! Applying a plan that was saved: exactly its operations, or none of them.
+//! Applying a plan that was saved or previewed: exactly its operations, or none of them.
 //!
 //! It takes the same steps as a sync, with the same gates and the same lock; the plan made under the lock is only
 //! compared with the saved plan. Every difference is reported, and there is no replanning.
 
 use treekeeper_model::{LiveTree, printable};
 
+use crate::action::Reviewed;
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
+use crate::operation::read::Reading;
 use crate::operation::run::End;
 use crate::operation::types::stale::conflict_words;
 use crate::operation::{Outcome, Stale};
 use crate::plan::Plan;
 use crate::plan::saved::{Remaining, SavedPlan};
+
+/// Ends the operation unless one of these plans, and the cluster, are as the operator's preview showed them.
+pub fn check_reviewed(reading: &Reading<'_>, plans: [&Plan; 2], progress: &Progress<'_>) -> Result<(), End> {
+    let Some(reviewed) = &reading.operation.options.reviewed else {
+        return Ok(());
+    };
+    // A tree is never left between two commits.
+    let is_begun = progress.batches.is_some() || reading.marker_stands();
+    let is_shown = |plan: &&Plan| Reviewed::of(&reading.cluster, plan) == *reviewed;
+    if is_begun || !reading.operation.takes_lock() || plans.iter().any(is_shown) {
+        return Ok(());
+    }
+    Err(End::with(Outcome::Stale(Stale {
+        items: Vec::new(),
+        is_done: false,
+        is_begun: false,
+    })))
+}
 
 /// Ends the operation if the plan that was made now is not the saved one.
 pub fn check(

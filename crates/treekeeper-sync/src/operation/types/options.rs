@@ -13,6 +13,7 @@ use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, Reason, SharedBytes, ZnodePath};
 use treekeeper_sources::layer::{Graft, Rules};
 
+use crate::action::Reviewed;
 use crate::gate::{Admission, HostRules, Policy};
 use crate::operation::{BackupRules, FollowUpRules, Hook};
 use crate::plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
@@ -26,6 +27,8 @@ pub struct SyncOptions {
     pub wanted: CommitChoice,
     /// The operator's reason, with secrets masked, which the pin of a rollback keeps.
     pub reason: Option<Reason>,
+    /// The preview that the operator has confirmed; any other plan is refused.
+    pub reviewed: Option<Reviewed>,
     /// Which commits move the version of `/hosts`.
     pub bump: Bump,
     /// Limits the plan to this subtree; such a plan is never applied.

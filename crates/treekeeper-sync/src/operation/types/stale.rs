@@ -7,10 +7,13 @@ use treekeeper_model::remedy::{FileRemedy, Inspect, Remedy};
 use crate::operation::OpFault;
 use crate::plan::saved::StaleItem;
 
+/// The refusal of an action that was submitted from a form.
+pub const PREVIEW_OUTDATED: &str = "the cluster changed after the preview, so nothing was changed";
+
 /// The reason why a saved plan is not applied: the state that it is based on has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stale {
-    /// The changes since the plan was saved.
+    /// The changes since the plan was saved; none for the preview of a form, which keeps only a digest.
     pub items: Vec<StaleItem>,
     /// Whether the cluster already is in the plan's target state.
     pub is_done: bool,
@@ -28,6 +31,7 @@ impl Stale {
             (true, _) => {
                 "the plan has already been applied: the cluster is at the plan's commit, and the tree matches"
             }
+            (_, 0) => PREVIEW_OUTDATED,
             (_, 1) => "the plan is stale: the cluster changed after the plan was created",
             _ => "the plan is stale: the cluster changed in several places after the plan was created",
         }
@@ -38,6 +42,8 @@ impl Stale {
     pub fn remedy(&self) -> Remedy {
         if self.is_done {
             Inspect::NewestCommit.into()
+        } else if self.items.is_empty() {
+            Inspect::Cluster.into()
         } else if self.is_begun {
             FileRemedy::ReplanOrFinish.into()
         } else {

@@ -103,6 +103,7 @@ fn action_forms_are_shown_only_to_authorized_roles() {
                 "a form"
             } else {
                 refusal
+                    .map(|rest| rest.trim_start_matches("This action is not available: "))
                     .and_then(|rest| rest.split('<').next())
                     .unwrap_or("nothing")
             };

@@ -4,6 +4,7 @@ mod backup_laws;
 mod bad_input;
 mod daemon_steps;
 mod first_steps;
+mod form_laws;
 mod host_steps;
 mod one_answer;
 mod plan_laws;

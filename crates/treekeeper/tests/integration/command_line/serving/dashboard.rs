@@ -6,13 +6,13 @@ use treekeeper_testkit::waiting::wait;
 use crate::support::commands::solr_mock::{BAD, Shop};
 use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::foreground::Foreground;
+use crate::support::forms::{User, between};
 use crate::support::requests::{exchange, get, request, state, wait_until_idle};
 
 /// A daemon that writes only on request, and a user's token.
 struct Dashboard {
     _daemon: Foreground,
-    address: String,
-    token: String,
+    user: User,
 }
 
 impl Dashboard {
@@ -23,8 +23,7 @@ impl Dashboard {
         ]);
         let dashboard = Dashboard {
             _daemon: daemon,
-            address,
-            token,
+            user: User { address, token },
         };
         wait("the first fetch", || {
             dashboard.json("/api/v1/status")["target"].is_string()
@@ -32,24 +31,12 @@ impl Dashboard {
         dashboard
     }
 
-    fn head(&self, line: &str) -> String {
-        format!(
-            "{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}",
-            self.token
-        )
-    }
-
     fn page(&self, path: &str) -> String {
-        let mut response = (0, String::new());
-        wait(path, || {
-            response = request(&self.address, &self.head(&format!("GET {path}")), "");
-            !matches!(response.0, 429 | 503)
-        });
-        response.1
+        self.user.page(path)
     }
 
     fn json(&self, path: &str) -> Value {
-        serde_json::from_str(&self.page(path)).unwrap()
+        self.user.json(path)
     }
 
     /// Returns the title and the link of each button that deploys or heals.
@@ -69,49 +56,13 @@ impl Dashboard {
         buttons
     }
 
-    /// Submits the form on a page whose address begins with `prefix`, with its required boxes ticked.
-    fn post(&self, page: &str, prefix: &str) -> String {
-        let form = page
-            .split_once(&format!("<form method=\"post\" action=\"{prefix}"))
-            .expect(page)
-            .1;
-        let mut body = "reason=test".to_owned();
-        for input in form.split("<input type=").skip(1) {
-            let input = input.split('>').next().unwrap();
-            if input.starts_with("\"hidden") || input.contains(" required") {
-                let value = if input.contains("value=") {
-                    between(input, "value=\"", "\"")
-                } else {
-                    "on".to_owned()
-                };
-                let value: String = value.bytes().map(|byte| format!("%{byte:02x}")).collect();
-                body += &format!("&{}={value}", between(input, "name=\"", "\""));
-            }
-        }
-
-        if form.contains("<option value=\"prod\" selected") {
-            body += "&stage=prod";
-        }
-        let head = self.head(&format!("POST {prefix}{}", between(form, "", "\"")));
-        exchange(&self.address, &head, &body)
-    }
-
     /// Submits the form of a cluster's action, and returns the finished action.
     fn submit(&self, page: &str) -> Value {
-        let id = between(&self.post(page, "/orders/"), "?order=", "\r");
+        let id = between(&self.user.post(page, ""), "?order=", "\r");
         let action = || self.json(&format!("/api/v1/actions/{id}"))["action"].take();
         wait("the outcome", || action()["state"] != "pending");
         action()
     }
-}
-
-fn between(text: &str, start: &str, end: &str) -> String {
-    let rest = text.split_once(start).expect(text).1;
-    rest.split(end)
-        .next()
-        .unwrap()
-        .replace("&#34;", "\"")
-        .replace("&#38;", "&")
 }
 
 /// Returns a cluster with a pending commit, and with the blockers that `words` names.
@@ -248,8 +199,10 @@ fn conflict_override_requires_admin_and_covers_only_reviewed_paths() {
 
     let form = dashboard.page("/orders/sync");
     fixture.session().set("/app/a", br#"{"n":8}"#);
-    assert_eq!(dashboard.submit(&form)["state"], "refused");
+    let changed = dashboard.user.post(&form, "");
+    assert!(changed.contains("The preview has changed"), "{changed}");
     assert_eq!(fixture.session().json("/app")["n"], 7);
+    assert_eq!(dashboard.submit(&changed)["state"], "succeeded");
     assert!(dashboard.page("/activity").contains("kind=order\">action "));
 }
 
@@ -402,13 +355,8 @@ fn a_failed_stage_offers_its_rollback_and_warns_before_a_resume() {
 
     let query = between(&dashboard.page("/fleet"), "/fleet/rollback?", "\"");
     let form = dashboard.page(&format!("/fleet/rollback?{query}"));
-    let mut result = dashboard.post(&form, "/fleet/");
-    wait("the end of the rollback", || {
-        if result.contains("Still running") {
-            result = dashboard.page(&format!("/fleet/{}", between(&result, "url=", "\"")));
-        }
-        result.contains(">succeeded<")
-    });
+    let outcome = dashboard.user.outcome(&dashboard.user.post(&form, ""));
+    assert!(outcome.contains(">done<"), "{outcome}");
     assert_eq!(fixture.version_of("prod-1"), good);
 }
 
@@ -439,8 +387,7 @@ fn pipeline_after(event: &str) -> (Fixture, Dashboard, String) {
     let (daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
     let dashboard = Dashboard {
         _daemon: daemon,
-        address,
-        token,
+        user: User { address, token },
     };
     wait("the stage's decision", || {
         let status = dashboard.json("/api/v1/status");
@@ -466,7 +413,7 @@ fn effective_buttons(event: &str) -> String {
         let link = links.iter().nth(actions.len()).expect(&page);
         let form = dashboard.page(link);
         assert!(!form.contains(" checked"), "{form}");
-        dashboard.post(&form, "/fleet/");
+        dashboard.user.post(&form, "");
 
         let action = between(link, "/fleet/", "?");
         let named = link

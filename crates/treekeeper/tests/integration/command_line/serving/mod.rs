@@ -4,6 +4,7 @@ mod chat;
 mod dashboard;
 mod dashboard_screens;
 mod dead_daemon;
+mod forms;
 pub(super) mod notifications;
 mod pauses;
 pub(super) mod provider;

@@ -12,7 +12,7 @@ use crate::support::requests::{request, state};
 /// A value that does not look secret, so that no mask hides it.
 const DATA: &str = "only-for-payroll";
 
-const PAGES: &str = "/ /fleet /fleet/result /fleet/commit /fleet/approve /fleet/rollback /fleet/stop /plan /drift \
+const PAGES: &str = "/ /fleet /fleet/commit /fleet/approve /fleet/rollback /fleet/stop /plan /drift \
                      /tree /hosts /history /history/1 /activity /login /metrics /readyz /orders/sync \
                      /orders/rollback /orders/unpin /orders/stop";
 const PARAMETERS: &str = "path=/app&revision=main&target=1";
@@ -184,7 +184,9 @@ fn output_is_withheld(settings: &str, failure: &str) {
         status.contains("only with a token") && status.contains(failure)
     });
 
-    assert!(fixture.run("status --json").stdout.contains(DATA));
+    wait("the output", || {
+        fixture.run("status --json").stdout.contains(DATA)
+    });
     open_routes(&address);
     open_commands(&fixture, &address);
 }

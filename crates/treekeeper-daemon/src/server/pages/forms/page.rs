@@ -1,0 +1,391 @@
+//! The page of a form (`form.html`): the previews, with equal ones shared, and then the fields, the warnings and the
+//! button, which are in view together.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::RawQuery;
+use axum::http::StatusCode;
+use axum::response::Response;
+use treekeeper_app::Problem;
+use treekeeper_app::operate::audit::new_id;
+use treekeeper_app::promotion::grant::warnings;
+use treekeeper_app::service::Answer;
+use treekeeper_model::{CommandLine, Phrase, Revision, phrase, shell_word};
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::remedies::SyncCommand;
+
+use super::super::changes::ChangeRange;
+use super::super::commit::{self, Commit};
+use super::super::offers::Offers;
+use super::super::pipeline::Pipeline;
+use super::super::plan::Outline;
+use super::super::steps::sync_title;
+use super::super::{Frame, sentences, show};
+use super::draft::{ALL, Draft, Scope};
+use super::preview::{Effect, Preview, previews};
+use super::{Form, INPUTS, Place};
+use crate::server::gate::Caller;
+use crate::server::{RequestContext, answer};
+
+/// The most commits that an approval lists.
+const ADMITTED_MAX: usize = 100;
+
+#[derive(Template)]
+#[template(path = "form.html")]
+struct FormPage<'a> {
+    frame: Frame,
+    draft: &'a Draft,
+    title: &'static str,
+    /// The fault of the input or of the last submission.
+    error: Option<Phrase>,
+    /// Why the caller cannot submit the form.
+    denial: Option<Phrase>,
+    /// The commit of an action that shows no plan of it.
+    commit: Commit,
+    /// The commits that an approval or a promotion admits, and how many more there are.
+    pipeline: Pipeline,
+    unlisted: usize,
+    groups: Vec<Group>,
+    /// The fields that the user does not edit.
+    hidden: Vec<(String, String)>,
+    /// The value, the label and the command of each scope that can be chosen.
+    scopes: Vec<(String, String, String)>,
+    lifted: Vec<Phrase>,
+    warnings: Vec<Phrase>,
+    /// The effects of the overrides, which the user must confirm.
+    consequences: Vec<&'static str>,
+    /// Whether any cluster would accept the action.
+    is_possible: bool,
+    command: String,
+}
+
+/// Clusters with the same preview.
+struct Group {
+    heading: String,
+    commit: Commit,
+    problem: Option<Phrase>,
+    outline: Option<Outline>,
+}
+
+/// Returns a form with its preview.
+pub(crate) async fn show_form(
+    Extension(route): Extension<(Form, Place)>,
+    Extension(context): Extension<Arc<RequestContext>>,
+    Extension(caller): Extension<Caller>,
+    RawQuery(query): RawQuery,
+) -> Response {
+    let draft = match Draft::new(context, caller, route, &query.unwrap_or_default()).await {
+        Ok(draft) => draft,
+        Err(problem) => return answer::problem(&problem),
+    };
+    match draft.request() {
+        Ok(request) => render(&draft, &previews(&draft, &request.action).await, None).await,
+        // A field that the link leaves open is still to be filled in.
+        Err(_) if draft.field("path").is_empty() => render(&draft, &[], None).await,
+        Err(problem) => render(&draft, &[], Some(&problem)).await,
+    }
+}
+
+/// Returns the page with the user's input; `error` is the reason why it is shown again.
+pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&Problem>) -> Response {
+    let Draft {
+        context,
+        caller,
+        form,
+        ..
+    } = draft;
+    let request = draft.request().ok();
+    let bound = Vec::from_iter(previews.iter().filter_map(|it| it.bound(request.as_ref()?).ok()));
+    let action = bound.iter().chain(&request).map(|it| &it.action).next();
+
+    // The overrides of a sync determine its title and its role.
+    let title = match action {
+        Some(Action::Sync(sync)) => sync_title(&sync.overrides),
+        _ => form.title(),
+    };
+    let permitted = draft.permits(action.map_or(form.kind().role(), Action::role));
+    let accepted = permitted.and_then(|()| action.map_or(Ok(()), |action| draft.check_stages(action)));
+    let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
+    let frame = Frame::new(context, caller, part, title);
+
+    let commits = Vec::from_iter(previews.iter().map(Preview::commit));
+    let admitted = admitted(draft);
+    let listed = &admitted[..admitted.len().min(ADMITTED_MAX)];
+    let mut ids = Vec::from_iter(commits.iter().flatten().chain(listed).map(Revision::to_string));
+    let named = draft
+        .on_commit
+        .as_ref()
+        .map_or(draft.field("commit"), |it| it.commit.as_str());
+    ids.extend((!named.is_empty()).then(|| named.to_owned()));
+    let known = commit::read(context, ids).await;
+
+    let shows_named = matches!(form, Form::Reject | Form::Retry | Form::Resume);
+    let commands = Vec::from_iter(previews.iter().filter_map(|it| it.command.as_ref()));
+    let page = FormPage {
+        draft,
+        title,
+        error: error.map(|problem| message(problem).capitalized()),
+        denial: accepted.err().map(|problem| message(&problem)),
+        commit: Commit::new(if shows_named { named } else { "" }, &known),
+        pipeline: Pipeline::of(&Offers::new(context, caller, &draft.facts), listed, &known)
+            .up_to(draft.stage_name().unwrap_or_default()),
+        unlisted: admitted.len() - listed.len(),
+        groups: groups(draft, previews, |commit| Commit::new(commit.as_str(), &known)),
+        hidden: hidden(draft, previews),
+        scopes: draft
+            .scopes()
+            .into_iter()
+            .map(|scope| choice(draft, &frame, scope))
+            .collect(),
+        lifted: sentences::by_cluster(
+            previews
+                .iter()
+                .map(|it| (&it.cluster.name[..], it.lifted.clone())),
+        ),
+        warnings: all_warnings(draft, previews).await,
+        consequences: consequences(previews),
+        is_possible: !bound.is_empty() || !action.is_some_and(Action::takes_lock),
+        command: request
+            .as_ref()
+            .map(|request| command(draft, &frame, request, &commands))
+            .unwrap_or_default(),
+        frame,
+    };
+
+    // The target of a rollback is the only input that a preview can find wrong.
+    let wrong_target = if page.is_possible {
+        None
+    } else {
+        previews.iter().find_map(|it| it.problem.as_ref())
+    };
+    show(
+        error.or(wrong_target).map_or(StatusCode::OK, answer::status_of),
+        &page,
+    )
+}
+
+fn message(problem: &Problem) -> Phrase {
+    Phrase::from(problem.message().to_owned()).without_ending(&['.'])
+}
+
+/// Returns the effects of the overrides in all clusters, each once.
+pub(super) fn consequences(previews: &[Preview]) -> Vec<&'static str> {
+    let mut all = Vec::new();
+    for consequence in previews
+        .iter()
+        .flat_map(|it| &it.command)
+        .flat_map(|it| &it.consequences)
+    {
+        if !all.contains(consequence) {
+            all.push(*consequence);
+        }
+    }
+    all
+}
+
+fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Commit) -> Vec<Group> {
+    let mut alike: Vec<(&Preview, Vec<&str>)> = Vec::new();
+    for preview in previews {
+        let is_like = |other: &Preview| {
+            let plans = other.plan().zip(preview.plan());
+            let codes = |it: &Preview| Vec::from_iter(it.blockers.iter().map(|blocker| blocker.code()));
+            other.effect == preview.effect
+                && codes(other) == codes(preview)
+                && other.problem.as_ref().map(Problem::message)
+                    == preview.problem.as_ref().map(Problem::message)
+                && plans.is_none_or(|(one, other)| one.is_like(other))
+        };
+        match alike.iter_mut().find(|(other, _)| is_like(other)) {
+            Some((_, names)) => names.push(&preview.cluster.name),
+            None => alike.push((preview, vec![&preview.cluster.name])),
+        }
+    }
+
+    let page = draft.address();
+    let parameters = INPUTS.map(|name| (name, draft.field(name)));
+    let group = |(preview, names): (&Preview, Vec<&str>)| {
+        let mut outline = None;
+        if let Some(Answer::Plan(plan, places)) = preview.answer.as_deref() {
+            let range = ChangeRange {
+                page: &page,
+                parameters: &parameters,
+                root: draft.field("root"),
+                from: draft.field("from").parse().unwrap_or_default(),
+            };
+            outline = Some(Outline::of(plan, places, range).in_form(&preview.blockers));
+        }
+        let heading = match preview.effect {
+            Effect::Applied => "Changes",
+            Effect::Refused => "Would be refused",
+            Effect::DeployedNext => "Deployed next",
+            Effect::NotDeployedYet => "Not deployed yet",
+            Effect::Healed => "Self-healing then reverts this drift",
+            Effect::Nothing => "Nothing to deploy: the newest commit is deployed",
+            Effect::Unknown => "No preview",
+        };
+        Group {
+            heading: match draft.scope {
+                Scope::Cluster => heading.to_owned(),
+                _ => format!("{}: {heading}", names.join(", ")),
+            },
+            commit: preview.commit().as_ref().map(&commit).unwrap_or_default(),
+            problem: preview.problem.as_ref().map(|it| message(it).capitalized()),
+            outline,
+        }
+    };
+    alike.into_iter().map(group).collect()
+}
+
+/// Returns the fields that name the action's subject, and those that bind it to the previews.
+fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
+    let mut fields = vec![("id", new_id())];
+    // Unlike "one deployment back", a commit does not change with the next deployment.
+    match previews.iter().find_map(Preview::commit) {
+        Some(commit) if draft.form == Form::Rollback => fields.push(("target", commit.to_string())),
+        _ if draft.form == Form::Sync => {}
+        _ => fields.push(("commit", draft.field("commit").to_owned())),
+    }
+    fields.push(("prune_roots", draft.field("prune_roots").to_owned()));
+    if draft.form == Form::Unpause {
+        fields.extend([
+            ("what", draft.paused().to_owned()),
+            ("path", draft.field("path").to_owned()),
+        ]);
+    }
+    if draft.place == Place::Fleet && draft.scopes().is_empty() {
+        fields.push(("stage", draft.stage_name().unwrap_or(ALL).to_owned()));
+    }
+    let filled = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    let named = filled.map(|(name, value)| (name.to_owned(), value));
+    named.chain(previews.iter().map(Preview::binding)).collect()
+}
+
+/// Returns the warnings of the plans, the clusters and the stages; the last ones are next to the button.
+async fn all_warnings(draft: &Draft, previews: &[Preview]) -> Vec<Phrase> {
+    let of_cluster = |preview: &Preview| {
+        let mut all = Vec::from_iter(
+            preview
+                .plan()
+                .into_iter()
+                .flat_map(Outline::warnings)
+                .map(Phrase::from),
+        );
+        all.extend(preview.warnings.iter().cloned());
+        all.extend(
+            preview
+                .waits
+                .iter()
+                .map(|wait| phrase!("nothing is deployed yet, because {}", wait)),
+        );
+        if preview.effect == Effect::Unknown && draft.scope != Scope::Cluster {
+            all.push("there is no preview".into());
+        }
+        all
+    };
+    let mut all = sentences::by_cluster(previews.iter().map(|it| (&it.cluster.name[..], of_cluster(it))));
+
+    let linked = draft.field("commit");
+    let planned = previews.iter().find_map(Preview::commit);
+    if draft.form == Form::Sync && !linked.is_empty() && planned.is_some_and(|it| !it.has_id(linked)) {
+        all.push("another commit has replaced the one that you chose; review the plan above".into());
+    }
+    if draft.form == Form::Resume && !linked.is_empty() {
+        all.push("all hosts deploy this commit, even those that run a newer one".into());
+    }
+    if let Some(request) = &draft.on_commit {
+        all.extend(warnings(request, &draft.facts).into_iter().map(Phrase::from));
+        all.extend(
+            draft
+                .context
+                .fleet
+                .unreceived(request, &draft.facts)
+                .await
+                .map(Phrase::from),
+        );
+    }
+    all
+}
+
+/// Returns the commits that an approval or a promotion brings to any cluster of its stage, newest first.
+fn admitted(draft: &Draft) -> Vec<Revision> {
+    match (&draft.on_commit, draft.stage(), draft.form) {
+        (Some(request), Some(stage), Form::Approve | Form::Promote) => {
+            draft.facts.admitted_by(stage, &request.commit)
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn choice(draft: &Draft, frame: &Frame, scope: Scope) -> (String, String, String) {
+    let command = frame.command(&in_scope(draft, scope, CommandLine::new("stop")));
+    match scope {
+        Scope::Stage(stage) => {
+            let name = &draft.facts.stages[stage].name;
+            (name.clone(), format!("Stage {name}"), command)
+        }
+        _ => (ALL.to_owned(), "All clusters".to_owned(), command),
+    }
+}
+
+/// Returns the equivalent command, or else the request to the API.
+fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&SyncCommand]) -> String {
+    let mut commands = commands.iter().copied().cloned();
+    let accepted = commands.next().map(|mut first| {
+        first.overrides = commands.fold(first.overrides, |all, next| all.union(&next.overrides));
+        first
+    });
+    let line = match (&request.action, accepted) {
+        (Action::Heal(heal), Some(accepted)) if heal.path.is_none() => {
+            SyncCommand::repair(&accepted.commit).command_line()
+        }
+        (Action::Heal(_), _) => None,
+        (Action::Sync(_), Some(accepted)) if !accepted.overrides.overrides_anything() => {
+            request.action.command_line()
+        }
+        (_, Some(accepted)) => accepted.command_line(),
+        (action, None) => action.command_line(),
+    };
+    if let Some(line) = line {
+        let is_complete = draft.on_commit.is_some();
+        return frame.command(&if is_complete {
+            line
+        } else {
+            in_scope(draft, draft.scope, line)
+        });
+    }
+
+    let context = &draft.context;
+    let cluster = (!context.fleet.sources.is_empty()).then(|| format!("/clusters/{}", context.cluster.name));
+    let url = format!(
+        "{}/api/v1{}/{}",
+        context.url,
+        cluster.unwrap_or_default(),
+        draft.form.into_str()
+    );
+    let mut call = format!(
+        "curl -X POST -H \"Authorization: Bearer $TREEKEEPER_TOKEN\" {}",
+        shell_word(&url)
+    );
+    if !draft.field("path").is_empty() {
+        let body = serde_json::json!({ "path": draft.field("path") });
+        call += &format!(" -d {}", shell_word(&body.to_string()));
+    }
+    call
+}
+
+fn in_scope(draft: &Draft, scope: Scope, line: CommandLine) -> CommandLine {
+    let line = match scope {
+        Scope::Cluster => line,
+        Scope::Stage(stage) => line.with("--stage").with(&draft.facts.stages[stage].name),
+        Scope::All => line.with("--all"),
+    };
+    let needs_reason = draft.form.needs_reason() || draft.form == Form::Pause;
+    line.with_all(
+        needs_reason
+            .then_some(["--reason", "REASON"])
+            .into_iter()
+            .flatten(),
+    )
+}

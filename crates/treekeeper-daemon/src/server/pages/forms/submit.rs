@@ -1,0 +1,186 @@
+//! The submission of a form, which runs at most once, and only while every cluster is as its preview showed it.
+//!
+//! The previews are made again and compared. Each cluster then repeats the check under its lock, or in the transaction
+//! that lifts its hold.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use axum::Extension;
+use axum::response::{IntoResponse, Redirect, Response};
+use futures_util::future::join_all;
+use treekeeper_app::Problem;
+use treekeeper_app::operate::audit::new_id;
+use treekeeper_app::service::several::FleetAction;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::operation::Timestamp;
+
+use super::draft::{Draft, Scope};
+use super::page::{consequences, render};
+use super::preview::{Preview, previews};
+use super::{Form, Place, outcome};
+use crate::server::form::address;
+use crate::server::gate::Caller;
+use crate::server::{RequestContext, answer};
+
+/// How often, and at which interval, a submission looks for the end of a queued action before it shows it as running.
+const LOOKS_MAX: usize = 50;
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a submission waits for the daemon to read the clusters again.
+const REFRESH_MAX: Duration = Duration::from_secs(1);
+
+/// The forms that are being submitted, by id. A double click waits for the first one.
+#[derive(Default)]
+pub(crate) struct Submissions(Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>);
+
+impl Submissions {
+    fn lock_of(&self, id: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut running = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        running.retain(|_, lock| lock.strong_count() > 0);
+        let lock = running.get(id).and_then(Weak::upgrade).unwrap_or_default();
+        running.insert(id.to_owned(), Arc::downgrade(&lock));
+        lock
+    }
+}
+
+/// Runs the action of a form and redirects to its outcome, or returns the form with the reason why nothing ran.
+pub(crate) async fn submit(
+    Extension(route): Extension<(Form, Place)>,
+    Extension(context): Extension<Arc<RequestContext>>,
+    Extension(caller): Extension<Caller>,
+    body: String,
+) -> Response {
+    // A browser abandons its request on a second click, which must not interrupt the first submission.
+    let submitted = tokio::spawn(async move {
+        match Draft::new(context, caller, route, &body).await {
+            Ok(draft) => submit_once(&draft).await,
+            Err(problem) => answer::problem(&problem),
+        }
+    });
+    submitted
+        .await
+        .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+}
+
+async fn submit_once(draft: &Draft) -> Response {
+    // The id becomes the name of a znode.
+    let id = match draft.field("id") {
+        id if id.len() == new_id().len() && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => id.to_owned(),
+        _ => new_id(),
+    };
+    let lock = draft.context.submissions.lock_of(&id);
+    let _turn = lock.lock().await;
+
+    let clusters = draft.clusters();
+    let is_repeated = !outcome::entries(&draft.context.fleet.clusters, &id)
+        .await
+        .is_empty();
+    if !is_repeated {
+        let request = match draft.request() {
+            Ok(request) => request,
+            Err(problem) => return render(draft, &[], Some(&problem)).await,
+        };
+        let previews = previews(draft, &request.action).await;
+        if let Err(problem) = check(draft, &request, &previews) {
+            return render(draft, &previews, Some(&problem)).await;
+        }
+        run(draft, &id, request, &previews).await;
+    }
+
+    for _ in 0..LOOKS_MAX {
+        let entries = outcome::entries(&clusters, &id).await;
+        if !entries.iter().any(|(_, entry)| entry.is_pending()) {
+            break;
+        }
+        tokio::time::sleep(LOOK_INTERVAL).await;
+    }
+    // The next page must not show the state from before the action.
+    let mut refreshes = Vec::new();
+    for cluster in &clusters {
+        refreshes.push(cluster.handle.refresh());
+    }
+    let _ = tokio::time::timeout(REFRESH_MAX, join_all(refreshes)).await;
+
+    let parameters = [
+        ("order", &id[..]),
+        ("repeated", if is_repeated { "true" } else { "" }),
+    ];
+    Redirect::to(&address(draft.place.page(), &parameters)).into_response()
+}
+
+/// Checks that the caller may submit the form, and has seen and confirmed these previews.
+fn check(draft: &Draft, request: &ActionRequest, previews: &[Preview]) -> Result<(), Problem> {
+    let bound = previews.iter().filter_map(|preview| preview.bound(request).ok());
+    let role = bound.map(|bound| bound.action.role()).max();
+    draft.permits(role.unwrap_or(request.action.role()))?;
+    if draft.form.needs_reason() && draft.reason().is_none() {
+        return Err(Problem::usage("a reason is required"));
+    }
+    draft.check_stages(&request.action)?;
+
+    // A cluster that has become unreachable is left out, and must not keep the action from the others.
+    let has_changed = |preview: &Preview| {
+        let (name, shown) = preview.binding();
+        (preview.is_read() || !preview.lifted.is_empty()) && draft.field(&name) != shown
+    };
+    if previews.iter().any(has_changed) {
+        return Err(Problem::refused(
+            "the preview has changed, so nothing was done; review it, and submit the form again",
+        ));
+    }
+    let confirmed = Vec::from_iter(draft.field("confirmed").split('|'));
+    if !consequences(previews).iter().all(|it| confirmed.contains(it)) {
+        return Err(Problem::refused(
+            "the action needs an override that you have not confirmed, so nothing was done",
+        ));
+    }
+    Ok(())
+}
+
+/// Runs the action, and leaves an outcome with each of its clusters.
+async fn run(draft: &Draft, id: &str, request: ActionRequest, previews: &[Preview]) {
+    let fleet = &draft.context.fleet;
+    let ended = |problem: &Problem| {
+        AuditEntry::of(id, Timestamp::now(), &request).concluded(&problem.into(), Timestamp::now())
+    };
+    let clusters = draft.clusters();
+
+    if let Some(on_commit) = &draft.on_commit {
+        if let Err(problem) = fleet
+            .grant(id.to_owned(), on_commit.clone(), draft.facts.clone())
+            .await
+        {
+            clusters
+                .iter()
+                .for_each(|it| it.handle.note_unconfirmed(&ended(&problem)));
+        }
+        return;
+    }
+
+    let mut requests = BTreeMap::new();
+    for cluster in &clusters {
+        let preview = previews.iter().find(|it| it.cluster.name == cluster.name);
+        match preview.map_or_else(|| Ok(request.clone()), |preview| preview.bound(&request)) {
+            Ok(own) => drop(requests.insert(cluster.name.clone(), own)),
+            Err(problem) => cluster.handle.note_unconfirmed(&ended(&problem)),
+        }
+    }
+
+    if draft.scope == Scope::Cluster {
+        let handle = &draft.context.handle;
+        if let Some(own) = requests.into_values().next() {
+            handle.note_unconfirmed(&handle.submit_as(id, own).await.entry);
+        }
+    } else if !requests.is_empty() {
+        for done in fleet
+            .act(FleetAction::of_each(id, request.clone(), requests))
+            .await
+            .clusters
+        {
+            let own = clusters.iter().filter(|cluster| cluster.name == done.name);
+            own.for_each(|cluster| cluster.handle.note_unconfirmed(&done.action));
+        }
+    }
+}

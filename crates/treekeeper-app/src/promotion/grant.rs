@@ -11,10 +11,10 @@ use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::{NAMED_MAX, Reason, Revision, counted, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
-use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::operation::{Failure, Timestamp};
 
 use crate::operate::{audit, ledger};
-use crate::problem::Problem;
+use crate::problem::{Kind, Problem};
 use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::zk::{Session, SessionOptions};
 
@@ -100,17 +100,25 @@ pub fn refusal(message: String) -> Problem {
 /// Returns the index of a stage.
 ///
 /// # Errors
-/// There is no such stage.
+/// There is no such stage, or it is hidden. A reader from whom any stage is hidden gets the same error for both.
 pub fn stage_named(stages: &[Stage], name: &str) -> Result<usize, Problem> {
-    let names: Vec<&str> = stages.iter().map(|stage| &stage.name[..]).collect();
-    names.iter().position(|it| *it == name).ok_or_else(|| {
-        let problem = Problem::usage(format!("the configuration has no stage {}", quoted(name)));
-        if names.is_empty() {
-            problem
-        } else {
-            problem.with_hint(format!("the stages are {}", listed(&names, 10)))
-        }
-    })
+    let is_named = |stage: &Stage| stage.name == name && !stage.is_hidden;
+    if let Some(index) = stages.iter().position(is_named) {
+        return Ok(index);
+    }
+
+    let shown = stages.iter().filter(|stage| !stage.is_hidden);
+    let names: Vec<&str> = shown.map(|stage| &stage.name[..]).collect();
+    if names.len() < stages.len() {
+        let message = format!("you have access only to these stages: {}", names.join(", "));
+        return Err(Problem::of(Kind::Denied, Failure::new(message)));
+    }
+
+    let problem = Problem::usage(format!("the configuration has no stage {}", quoted(name)));
+    if names.is_empty() {
+        return Err(problem);
+    }
+    Err(problem.with_hint(format!("the stages are {}", listed(&names, 10))))
 }
 
 /// Returns the commit of the branch with this id. Names are not accepted, since they can move after the review.
@@ -254,6 +262,7 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
         CommitAction::Reject => {
             let having = facts.members.iter().filter(|it| it.current() == Some(commit));
             let having: Vec<&str> = having.map(|it| &it.name[..]).collect();
+            let having = facts.hidden_names().clusters(&having);
             let mut warnings = Vec::new();
             if !having.is_empty() {
                 warnings.push(format!(

@@ -43,20 +43,20 @@ pub async fn unreceived_warning(
         }
     }
 
-    let name = &facts.stages[previous].name;
+    let title = facts.stage_title(previous);
     let mut files = BTreeSet::new();
     for (reader, current) in compared {
         match unreceived(reader, &earlier, [current, &request.commit]).await {
             Ok(found) => files.extend(found),
             Err(problem) => {
                 return Some(format!(
-                    "cannot tell whether stage {name} received every changed file: {problem}"
+                    "cannot tell whether {title} received every changed file: {problem}"
                 ));
             }
         }
     }
     let files = Vec::from_iter(files.iter().map(String::as_str));
-    (!files.is_empty()).then(|| format!("stage {name} never received {}", changes_to(&files)))
+    (!files.is_empty()).then(|| format!("{title} never received {}", changes_to(&files)))
 }
 
 /// Returns the files that change between two commits for one cluster, and for none of the `earlier` ones.

@@ -52,7 +52,7 @@ pub enum Answer {
 }
 
 /// A status, and how it was observed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct StatusAnswer {
     pub status: Box<ClusterStatus>,
     /// Whether a daemon has published the status, so that the text shows its times.

@@ -62,6 +62,7 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
         needs_approval: keys.approve,
         max_parallel: keys.max_parallel,
         rolls_back_all: keys.rollback_all,
+        is_hidden: false,
         calendar: Calendar {
             windows: keys.windows.iter().map(window).collect::<Result<_, _>>()?,
             freezes: keys.freezes.iter().map(freeze).collect::<Result<_, _>>()?,

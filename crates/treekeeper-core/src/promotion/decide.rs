@@ -420,7 +420,7 @@ impl<'a> StageEvaluator<'a> {
             return Some(Wait::OffBranch);
         }
         if let Some(rejection) = (0..self.index).find_map(|stage| self.facts.rejection(stage, commit)) {
-            return Some(Wait::Rejected(rejection));
+            return Some(Wait::Rejected(self.facts.hidden_names().rejection(rejection)));
         }
 
         // The commit had passed when it was approved, but a full ledger may have dropped that verdict since.
@@ -434,8 +434,9 @@ impl<'a> StageEvaluator<'a> {
             .facts
             .members_of(before)
             .all(|it| it.has_passed(commit) || has_dropped_it(it));
+        let previous = &self.facts.stages[before];
         (!has_passed).then(|| Wait::NotPassed {
-            stage: self.facts.stages[before].name.clone(),
+            stage: (!previous.is_hidden).then(|| previous.name.clone()),
         })
     }
 

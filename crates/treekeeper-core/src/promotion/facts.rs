@@ -40,6 +40,8 @@ pub struct Stage {
     pub calendar: Calendar,
     /// Whether a failure in one cluster rolls back the others that have the commit.
     pub rolls_back_all: bool,
+    /// Whether the reader of these facts may not see the stage. No gate depends on it.
+    pub is_hidden: bool,
 }
 
 /// One cluster of a fleet.

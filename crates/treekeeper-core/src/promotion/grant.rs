@@ -183,6 +183,17 @@ impl Facts {
         }
     }
 
+    /// Returns whether a stage has approved or deployed a commit, or a newer one, which contains its change.
+    pub fn has_taken(&self, stage: usize, commit: &Revision) -> bool {
+        self.members_of(stage).any(|member| {
+            let ledger = &member.health.ledger;
+            let approved = ledger.approvals.iter().map(|approval| &approval.commit);
+            let judged = ledger.verdicts.iter().map(|verdict| &verdict.commit);
+            let mut taken = member.owned().chain(approved).chain(judged);
+            taken.any(|other| other == commit || self.branch.is_newer(other, Some(commit)))
+        })
+    }
+
     /// Returns the commits whose rejections a retry lifts.
     fn retried(&self, stages: &[usize], commit: &Revision) -> Result<Vec<Revision>, CommitActionError> {
         let mut commits = vec![commit.clone()];

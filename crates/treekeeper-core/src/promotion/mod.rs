@@ -13,6 +13,7 @@ mod decide;
 mod facts;
 mod follow_up;
 mod grant;
+mod hidden;
 mod hosts;
 mod ledger;
 mod recheck;
@@ -37,12 +38,13 @@ pub use checks::CheckRun;
 pub use decide::{ClusterDecision, Decision, StageEvents, SyncTarget};
 pub use facts::{ClusterBlocker, ClusterHealth, Comparison, Facts, Member, Stage, Unavailable};
 pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
+pub use hidden::HiddenNames;
 pub use hosts::HostsState;
 pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
 pub use records::{Cause, Rejection, Turn, short_digest};
 pub use retry_scope::RetryScope;
 pub use view::StageView;
-pub use wait::Wait;
+pub use wait::{ANOTHER_STAGE, Wait};
 pub use watch::{CheckTimes, OnFailure, WatchRules, WatchStep};
 
 #[cfg(test)]

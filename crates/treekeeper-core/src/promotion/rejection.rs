@@ -247,6 +247,7 @@ impl Facts {
         let mut names: Vec<String> = all.filter(Rejection::is_failure).map(|it| it.cluster).collect();
         names.sort();
         names.dedup();
+        let names = self.hidden_names().clusters(&names);
         let failure = (!names.is_empty()).then(|| format!("failed in {}", listed(&names, NAMED_MAX)));
         let what = failure.or_else(|| withdrawal.map(Rejection::to_string))?;
         Some(printable(&format!("{commit:.12} {what}")).into_owned())

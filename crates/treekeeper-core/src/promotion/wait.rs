@@ -5,13 +5,17 @@ use treekeeper_model::{Phrase, Revision, phrase};
 
 use super::records::Rejection;
 
+/// The words in place of a hidden stage.
+pub const ANOTHER_STAGE: &str = "another stage";
+
 /// A reason why a cluster may not deploy a commit now; `Display` is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Wait {
     #[error("the commit is not on the branch")]
     OffBranch,
-    #[error("the commit has not passed stage {stage}")]
-    NotPassed { stage: String },
+    /// The previous stage, unless it is hidden from the reader.
+    #[error("{}", self.phrase())]
+    NotPassed { stage: Option<String> },
     #[error("{}", self.phrase())]
     Rejected(Rejection),
     #[error("{cluster} was stopped before the commit passed there")]
@@ -46,6 +50,8 @@ impl Wait {
     /// Returns the reason with its commits and times as data.
     pub fn phrase(&self) -> Phrase {
         match self {
+            Wait::NotPassed { stage: Some(stage) } => phrase!("the commit has not passed stage {}", stage),
+            Wait::NotPassed { stage: None } => phrase!("the commit has not passed {}", ANOTHER_STAGE),
             Wait::Rejected(rejection) => phrase!("the commit {}", rejection),
             Wait::OtherCommit { stage, commit } => {
                 phrase!("stage {} targets another commit, {}", stage, commit)

@@ -3,6 +3,7 @@
 //! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists.
 
 mod attempt;
+mod concealed;
 mod condition;
 pub mod drift;
 mod evaluate;

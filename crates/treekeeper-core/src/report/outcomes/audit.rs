@@ -11,6 +11,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::conclusion::{ActionState, Conclusion};
 use crate::outcome::OutcomeWord;
 use crate::outcome::exit::Exit;
+use crate::promotion::HiddenNames;
 use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, Reply};
 use crate::report::{Line, Word};
@@ -168,6 +169,20 @@ impl AuditEntry {
             finished_at: None,
             ..self.concluded(&Conclusion::new(Exit::Unknown, lines), Timestamp::UNIX_EPOCH)
         }
+    }
+
+    /// Returns the entry without the hidden names in its result and its messages.
+    #[must_use]
+    pub fn concealed(&self, hidden: &HiddenNames) -> AuditEntry {
+        let mut entry = self.clone();
+        hidden.conceal(&mut entry.result);
+        for message in &mut entry.messages {
+            // The commands move with the text.
+            let shown = hidden.phrase(&Phrase::restored(&message.text, &message.commands, &[]));
+            message.commands = shown.commands();
+            message.text = shown.into();
+        }
+        entry
     }
 
     /// Returns whether the action has not finished yet.

@@ -16,6 +16,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
 use crate::outcome::reasons;
+use crate::promotion::HiddenNames;
 use crate::report::base::BaseReport;
 use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;
@@ -36,6 +37,7 @@ pub enum PlanKind {
 }
 
 /// A plan with masked secrets, and the outcome of the operation that made it.
+#[derive(Clone)]
 pub struct MaskedPlan {
     pub(crate) receipt: Receipt,
     pub(crate) plan: Arc<Plan>,
@@ -109,6 +111,25 @@ impl MaskedPlan {
     /// Adds a warning.
     pub fn warn(&mut self, warning: String) {
         self.receipt.warnings.push(warning);
+    }
+
+    /// Returns the plan without the hidden names in its messages. Its changes stay as they are.
+    #[must_use]
+    pub fn concealed(&self, hidden: &HiddenNames) -> MaskedPlan {
+        let mut plan = self.clone();
+        let receipt = &mut plan.receipt;
+        if let Outcome::Refused(blockers) = &mut receipt.outcome {
+            hidden.conceal_blockers(blockers);
+        }
+        hidden.conceal_blockers(&mut receipt.blockers);
+        hidden.conceal_blockers(&mut receipt.later_blockers);
+        for warning in &mut receipt.warnings {
+            hidden.conceal(warning);
+        }
+        for step in receipt.next_steps.iter_mut().flatten() {
+            hidden.conceal(&mut step.text);
+        }
+        plan
     }
 
     /// Returns the receipt, with unmasked data, for a command that saves the plan.

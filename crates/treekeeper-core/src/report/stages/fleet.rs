@@ -101,7 +101,8 @@ impl FleetReport {
                 clusters: clusters.iter().map(ClusterReport::of).collect(),
             }
         };
-        let mut stages: Vec<StageReport> = facts.views(now).into_iter().map(stage).collect();
+        let views = facts.shown_stages().map(|index| facts.view(index, now));
+        let mut stages: Vec<StageReport> = views.map(stage).collect();
 
         // A fleet without stages is shown as one unnamed stage.
         if stages.is_empty() {
@@ -412,6 +413,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
     };
 
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
+    let rejected = rejected.map(|rejection| facts.hidden_names().rejection(rejection));
     let needs_retry = |(_, status): &MemberStatus| {
         matches!(
             status.steps().first().and_then(|step| step.run()),
@@ -432,10 +434,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
         }
         (_, _, Some(rejection)) => phrase!("Waiting for a new commit: {} {}", tip, rejection),
         _ => match stage.checked_sub(1) {
-            Some(before) => phrase!(
-                "Waiting for a newer commit to pass stage {}",
-                facts.stages[before].name
-            ),
+            Some(before) => phrase!("Waiting for a newer commit to pass {}", facts.stage_title(before)),
             None => "Waiting for a new commit".into(),
         },
     }

@@ -9,7 +9,8 @@ use treekeeper_model::{Phrase, Revision, SpanKind, counted, phrase, printable, s
 use crate::outcome::OutcomeWord;
 use crate::outcome::exit::Exit;
 use crate::promotion::{
-    Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,
+    ANOTHER_STAGE, Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict,
+    VerdictState, Wait,
 };
 use crate::report::conclusion::Conclusion;
 use crate::report::hint::Invocation;
@@ -79,7 +80,8 @@ pub enum CommitState {
 }
 
 impl CommitProgress {
-    /// Returns the progress of a commit through the stages of `views`, which are all stages of `facts`.
+    /// Returns the progress of a commit through the stages of `views`, which are all stages of `facts`. Hidden
+    /// stages are left out.
     pub fn of(facts: &Facts, views: &[StageView], commit: &Revision) -> CommitProgress {
         let mut stages: Vec<StageProgress> = Vec::new();
         for view in views {
@@ -88,6 +90,9 @@ impl CommitProgress {
                 .is_some_and(|it| it.state == CommitState::Superseded);
             stages.push(StageProgress::of(facts, view, commit, is_skipped));
         }
+
+        let hidden = facts.hidden_names();
+        stages.retain(|stage| !hidden.has_stage(&stage.name));
         CommitProgress {
             commit: commit.clone(),
             stages,
@@ -367,6 +372,7 @@ fn without_verdict(
         (_, Some(newer)) => return superseded(newer),
         (Some(Wait::OtherCommit { commit: other, .. }), _) if is_newer(&other) => return superseded(other),
         (Some(Wait::NotPassed { stage }), _) if is_skipped => {
+            let stage = stage.as_deref().unwrap_or(ANOTHER_STAGE);
             return (
                 CommitState::Superseded,
                 phrase!("the commit was superseded by a newer commit in {}", stage),

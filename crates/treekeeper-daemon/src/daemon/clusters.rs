@@ -72,6 +72,7 @@ impl<'a> Clusters<'a> {
             sources: configured.sources.clone(),
             promoter: Arc::clone(&configured.promoter),
             git: self.git.clone(),
+            whole: None,
         });
 
         // End the previous fleet's task, which then closes its readers.

@@ -61,6 +61,14 @@ pub(super) fn problem(problem: &Problem) -> Response {
     refused(status_of(problem), &problem.reply())
 }
 
+/// Returns the error response for the name of a cluster that does not exist.
+pub(super) fn unknown_cluster() -> Response {
+    // The outcome `usage` tells a client that its `--cluster` is wrong.
+    let problem =
+        Problem::usage("this daemon has no such cluster").with_hint("`treekeeper fleet` lists the clusters");
+    refused(StatusCode::NOT_FOUND, &problem.reply())
+}
+
 /// Returns the error response for a failed action, with its id and its audit entry.
 pub(super) fn problem_of_action(problem: &Problem, entry: &AuditEntry) -> Response {
     #[derive(Serialize)]

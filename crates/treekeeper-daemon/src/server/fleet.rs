@@ -19,9 +19,8 @@ use treekeeper_app::service::SyncPreview;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::{Kind, Problem};
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, StageView};
+use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
 use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
@@ -61,11 +60,8 @@ pub(crate) struct CommitParams {
 }
 
 /// Returns the view of the stages that the caller may see.
-pub(super) async fn view(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
-) -> Response {
-    let mut report = context.fleet_report(&caller);
+pub(super) async fn view(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+    let mut report = context.fleet.report();
     report.subjects = context.reader().subjects(report.commits()).await;
     answer::json(StatusCode::OK, &Reply::ok(report))
 }
@@ -73,7 +69,6 @@ pub(super) async fn view(
 /// Returns the plans of a commit, with identical ones folded.
 pub(super) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     planned: Result<Query<PlanParams>, QueryRejection>,
 ) -> Response {
     let Ok(Query(planned)) = planned else {
@@ -81,7 +76,7 @@ pub(super) async fn plan(
             "`stage` and `commit` may each be specified only once",
         ));
     };
-    match context.fleet_plan(&caller, &planned).await {
+    match context.fleet_plan(&planned).await {
         Ok((_, plan)) => answer::json(StatusCode::OK, &Reply::ok(plan)),
         Err(problem) => answer::problem(&problem),
     }
@@ -90,14 +85,17 @@ pub(super) async fn plan(
 /// Returns the progress of a commit in the stages that the caller may see.
 pub(super) async fn progress(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Response {
     let found = async {
         let Query(followed) =
             followed.map_err(|_| Problem::usage("`revision` must be specified exactly once"))?;
         let (commit, facts) = context.followed(&followed.revision).await?;
-        Ok(caller.progress(&facts, &facts.views(Timestamp::now()), &commit))
+        Ok(CommitProgress::of(
+            &facts,
+            &facts.views(Timestamp::now()),
+            &commit,
+        ))
     };
     match found.await {
         Ok(progress) => answer::json(StatusCode::OK, &Reply::ok(progress)),
@@ -130,15 +128,6 @@ pub(super) fn body_schema(kind: ActionKind) -> Value {
     schema
 }
 
-impl Caller {
-    /// Returns the progress of a commit through the stages in which the caller has a role.
-    pub(super) fn progress(&self, facts: &Facts, views: &[StageView], commit: &Revision) -> CommitProgress {
-        let mut progress = CommitProgress::of(facts, views, commit);
-        progress.stages.retain(|stage| self.sees(Some(&stage.name)));
-        progress
-    }
-}
-
 impl RequestContext {
     /// Resolves an id, a tag or a branch to a commit, and returns it with facts that include it.
     pub(super) async fn followed(&self, revision: &str) -> Result<(Revision, Facts), Problem> {
@@ -147,41 +136,20 @@ impl RequestContext {
         Ok((commit?, self.fleet.facts()))
     }
 
-    /// Returns the view of the stages in which the caller has a role.
-    pub(super) fn fleet_report(&self, caller: &Caller) -> FleetReport {
-        let mut report = self.fleet.report();
-        report.stages.retain(|stage| caller.sees(stage.name.as_deref()));
-        if report.stages.is_empty() {
-            report.problems =
-                vec!["your access is limited to stages that are not configured in this daemon".into()];
-        }
-        report
-    }
-
     /// Returns the requested commit, and its plans in the clusters that the caller may read.
     pub(super) async fn fleet_plan(
         &self,
-        caller: &Caller,
         planned: &PlanParams,
     ) -> Result<(Option<Revision>, FleetPlan), Problem> {
         if let Some(stage) = &planned.stage {
-            let facts = self.fleet.facts();
-            self.permits(
-                caller,
-                &facts,
-                Some(stage_named(&facts.stages, stage)?),
-                Role::Viewer,
-            )?;
+            stage_named(&self.fleet.facts().stages, stage)?;
         }
 
         let commit = match &planned.commit {
             Some(id) => Some(self.fleet.commit(id).await?),
             None => None,
         };
-        let is_wanted = |cluster: &Cluster| {
-            caller.sees(cluster.stage.as_deref())
-                && (planned.stage.is_none() || planned.stage == cluster.stage)
-        };
+        let is_wanted = |cluster: &Cluster| planned.stage.is_none() || planned.stage == cluster.stage;
 
         let options = planned
             .options
@@ -288,10 +256,18 @@ impl RequestContext {
             request.action.limit_to_pause(caller.role());
         }
         self.permits(caller, &facts, stage, request.action.role())?;
-        Ok(self.fleet.act(FleetAction::new(request, &facts, stage)?).await)
+
+        // A stop is stored in every cluster, also in those that the caller may not see.
+        let action = FleetAction::new(request, &facts, stage)?;
+        let mut report = self.fleet.whole().act(action).await;
+        for cluster in &mut report.clusters {
+            cluster.action = cluster.action.concealed(self.fleet.hidden());
+        }
+        Ok(report)
     }
 
-    /// Checks that the caller has a role in every stage that stores the result of a request.
+    /// Checks that the caller has a role in every stage that stores the result of a request, and that a rejection
+    /// halts no later stage in which the caller lacks that role.
     pub(super) fn permits_on_commit(
         &self,
         caller: &Caller,
@@ -309,7 +285,14 @@ impl RequestContext {
             } else {
                 denial
             }
-        })
+        })?;
+
+        let (CommitAction::Reject, Some(stage)) = (request.action, request.stage) else {
+            return Ok(());
+        };
+        let mut later = (stage + 1..facts.stages.len())
+            .filter(|later| self.permits(caller, facts, Some(*later), role).is_err());
+        later.try_for_each(|later| check_not_taken(facts, &request.commit, stage, later))
     }
 
     /// Checks that the caller has a role in one stage, or in all clusters.
@@ -322,7 +305,7 @@ impl RequestContext {
     ) -> Result<(), Problem> {
         let permits = |stage: Option<&str>| {
             let holder = caller
-                .holder
+                .in_fleet
                 .as_ref()
                 .map(|holder| holder.within(stage))
                 .transpose();
@@ -338,4 +321,25 @@ impl RequestContext {
             }),
         }
     }
+}
+
+/// Refuses the rejection of a commit in `stage` if the stage `later` may have approved or deployed it.
+fn check_not_taken(facts: &Facts, commit: &Revision, stage: usize, later: usize) -> Result<(), Problem> {
+    let has_passed = |member: &Member| {
+        member
+            .verdict(commit)
+            .is_some_and(|it| it.state == VerdictState::Passed)
+    };
+    let is_unread = facts.members_of(later).any(|member| member.unavailable.is_some());
+    let why = if facts.has_taken(later, commit) {
+        "a later stage has approved or deployed it, or a newer commit"
+    } else if is_unread && facts.members_of(stage).any(has_passed) {
+        "a cluster of a later stage cannot be read, and may have deployed it"
+    } else {
+        return Ok(());
+    };
+
+    let denial = Failure::new(format!("cannot reject {commit:.12} with your token: {why}"));
+    Err(Problem::of(Kind::Denied, denial)
+        .with_hint("push a revert, or ask an operator of all stages to reject the commit"))
 }

@@ -65,7 +65,7 @@ pub(super) enum RouteScope {
     Cluster,
     /// The cluster that is named, or else all.
     Either,
-    /// All clusters; the route itself respects a caller's limits to stages.
+    /// All clusters that the caller may see.
     Fleet,
     /// All clusters if there are stages, and otherwise one.
     Stages,
@@ -134,9 +134,12 @@ impl RouteContent {
 pub(super) struct Peer(pub(super) IpAddr);
 
 /// The identity of a request's sender, and the generation at the request's arrival.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Caller {
+    /// In a request for one cluster, the holder has only the role in that cluster's stage.
     pub(super) holder: Option<TokenHolder>,
+    /// The holder with the roles in all stages.
+    pub(super) in_fleet: Option<TokenHolder>,
     /// The generation of the published state, taken before any read for the response.
     pub(super) generation: u64,
 }
@@ -156,7 +159,7 @@ impl Caller {
 
     /// Returns whether the caller has any role in a stage; `None` stands for a cluster without one.
     pub(super) fn sees(&self, stage: Option<&str>) -> bool {
-        self.holder
+        self.in_fleet
             .as_ref()
             .is_none_or(|holder| holder.within(stage).is_ok())
     }
@@ -173,11 +176,16 @@ pub(super) async fn admit(
     let generation = context.changes().get().generation();
     let (parts, body) = request.into_parts();
     let caller = match admitted(&context, policy, scope, &parts).await {
-        Ok(holder) => Caller { holder, generation },
+        Ok(caller) => Caller { generation, ..caller },
         Err(refused) if matches!(policy, AccessPolicy::Form(_)) => {
             return with_input(*refused, &context, Request::from_parts(parts, body)).await;
         }
         Err(refused) => return *refused,
+    };
+    // A route gets only the part of the fleet that the caller may see.
+    let Some(context) = context.limited(&caller).map(Arc::new) else {
+        let reason = "your access is limited to stages that are not configured in this daemon";
+        return answer::refusal(StatusCode::FORBIDDEN, reason, None);
     };
     let mut request = Request::from_parts(parts, body);
 
@@ -191,6 +199,12 @@ pub(super) async fn admit(
         return answer::too_many("too many requests", 1);
     }
 
+    // The sign-in page and its assets are the same below every name.
+    if context.names_unknown_cluster && !matches!(policy, AccessPolicy::Anonymous | AccessPolicy::SigningOn) {
+        return answer::unknown_cluster();
+    }
+
+    request.extensions_mut().insert(Arc::clone(&context));
     request.extensions_mut().insert(caller.clone());
     let outage = || context.handle.snapshot().outage;
     if policy == AccessPolicy::SignedWebhooks {
@@ -218,6 +232,7 @@ pub(super) async fn admit(
         response.headers_mut().insert(ROLE_HEADER, role);
         // The caller may read, so an error page can include the navigation.
         response.extensions_mut().insert(caller);
+        response.extensions_mut().insert(context);
     }
     response
 }
@@ -241,13 +256,13 @@ fn peer_of(context: &RequestContext, request: &Request) -> IpAddr {
     peer.map_or(context.address.ip(), |peer| peer.0)
 }
 
-/// Authenticates and authorizes a request, and returns its token holder or the error response.
+/// Authenticates and authorizes a request, and returns its caller or the error response.
 async fn admitted(
     context: &RequestContext,
     policy: AccessPolicy,
     scope: RouteScope,
     request: &Parts,
-) -> Result<Option<TokenHolder>, Box<Response>> {
+) -> Result<Caller, Box<Response>> {
     // An unknown host name can be a DNS rebinding attack.
     let headers = &request.headers;
     let host = browser::host(&request.uri, headers).unwrap_or_default();
@@ -262,12 +277,14 @@ async fn admitted(
     }
 
     let role = match policy {
-        AccessPolicy::Everybody | AccessPolicy::SignedWebhooks => return Ok(None),
-        AccessPolicy::Metrics if context.server_config.borrow().has_open_metrics => return Ok(None),
+        AccessPolicy::Everybody | AccessPolicy::SignedWebhooks => return Ok(Caller::default()),
+        AccessPolicy::Metrics if context.server_config.borrow().has_open_metrics => {
+            return Ok(Caller::default());
+        }
         AccessPolicy::Anonymous | AccessPolicy::SigningOn => {
             // These routes need no role, but another site must not submit their forms.
             return if request.method.is_safe() || browser::is_from_here(headers, host) {
-                Ok(None)
+                Ok(Caller::default())
             } else {
                 Err(elsewhere().into())
             };
@@ -356,7 +373,7 @@ fn bearer(line: &HeaderValue) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
 }
 
-/// Checks that the credentials grant a role, and returns their holder or the error response.
+/// Checks that the credentials grant a role, and returns their caller or the error response.
 ///
 /// Invalid bearer tokens are not rate-limited: 128 random bits cannot be guessed, and all clients may share one proxy.
 fn permitted(
@@ -364,8 +381,8 @@ fn permitted(
     credentials: Credentials,
     role: Role,
     scope: RouteScope,
-) -> Result<Option<TokenHolder>, Response> {
-    let holder = match credentials {
+) -> Result<Caller, Response> {
+    let in_fleet = match credentials {
         Credentials::Nothing => None,
         Credentials::Token(Ok(holder)) | Credentials::Cookie(holder) => Some(holder),
         Credentials::Token(Err(Rejection::Invalid(reason))) => return Err(unauthorized(&reason)),
@@ -382,12 +399,16 @@ fn permitted(
 
     // A token can be limited to stages, so a request for one cluster is judged within that cluster's stage.
     let is_of_one = context.is_chosen && scope != RouteScope::Fleet;
-    let holder = holder.map(|holder| {
-        if is_of_one {
-            holder.within(context.cluster.stage.as_deref())
-        } else {
-            Ok(holder)
+    let holder = in_fleet.clone().map(|holder| {
+        // Such a token gets the same refusal for a cluster of another stage as for one that does not exist.
+        if context.names_unknown_cluster {
+            return holder.within(None);
         }
+        if !context.is_chosen {
+            return Ok(holder);
+        }
+        let within = holder.within(context.cluster.stage.as_deref())?;
+        Ok(if is_of_one { within } else { holder })
     });
 
     let tokens = &context.server_config.borrow().tokens;
@@ -395,7 +416,7 @@ fn permitted(
         .transpose()
         .and_then(|holder| judge(holder.as_ref(), role, tokens).map(|()| holder))
     {
-        Ok(_) if scope == RouteScope::Cluster && !context.is_chosen => {
+        Ok(_) if scope == RouteScope::Cluster && !context.is_chosen && !context.names_unknown_cluster => {
             let problem = Problem::usage(
                 "this daemon manages several clusters, but the request does not specify a cluster",
             );
@@ -404,7 +425,11 @@ fn permitted(
                  /clusters/NAME/",
             )))
         }
-        Ok(holder) => Ok(holder),
+        Ok(holder) => Ok(Caller {
+            holder,
+            in_fleet,
+            ..Caller::default()
+        }),
         Err(denial @ (AccessDenial::Role { .. } | AccessDenial::Stage { .. })) => {
             Err(answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None))
         }

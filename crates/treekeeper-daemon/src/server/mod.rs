@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use gate::Peer;
+use gate::{Caller, Peer};
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -114,12 +114,15 @@ pub struct Server {
 /// The context of one request: the server, and the cluster that the request is about.
 struct RequestContext {
     server: Arc<Server>,
+    /// Behind the gate, only the part that the caller may see.
     fleet: Arc<Fleet>,
     /// The chosen cluster, or the first one if `is_chosen` is false.
     cluster: Arc<Cluster>,
     handle: Handle,
     /// Whether the request names a cluster, or there is only one.
     is_chosen: bool,
+    /// Whether the request names a cluster that does not exist.
+    names_unknown_cluster: bool,
     /// The URL at which the caller reaches the daemon.
     url: String,
     prefix: Prefix,
@@ -134,6 +137,22 @@ impl Deref for RequestContext {
 }
 
 impl RequestContext {
+    /// Returns the context with the part of the fleet that a caller may see; `None` if that is empty.
+    fn limited(&self, caller: &Caller) -> Option<RequestContext> {
+        let fleet = self.fleet.limited(|stage| caller.sees(stage))?;
+        let chosen = fleet.clusters.iter().find(|it| it.name == self.cluster.name);
+        let cluster = Arc::clone(chosen.unwrap_or(&fleet.clusters[0]));
+        Some(RequestContext {
+            server: Arc::clone(&self.server),
+            handle: cluster.handle.clone(),
+            cluster,
+            fleet,
+            url: self.url.clone(),
+            prefix: self.prefix.clone(),
+            ..*self
+        })
+    }
+
     fn reader(&self) -> Arc<Reader> {
         Arc::clone(&self.cluster.reader)
     }

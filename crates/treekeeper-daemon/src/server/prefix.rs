@@ -63,7 +63,8 @@ pub(super) async fn below(State(server): State<Arc<Server>>, mut request: Reques
     response
 }
 
-/// Takes `/clusters/NAME` out of a request's path; an unknown name stays, and matches no route.
+/// Takes `/clusters/NAME` out of a request's path. The gate refuses an unknown name, so that only a caller who may
+/// see every cluster learns which names exist.
 fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestContext {
     let fleet = Arc::clone(&server.server_config.borrow().fleet);
     let path = request.uri().path().to_owned();
@@ -74,15 +75,16 @@ fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestCo
     };
     let name = path[api.len()..]
         .strip_prefix("/clusters/")
-        .and_then(|rest| rest.split('/').next());
+        .and_then(|rest| rest.split('/').next())
+        .filter(|name| is_fleet_name(name));
     let named = fleet
         .clusters
         .iter()
-        .find(|cluster| Some(&cluster.name[..]) == name && is_fleet_name(&cluster.name));
+        .find(|cluster| Some(&cluster.name[..]) == name);
 
     let mut pages = String::new();
-    if let Some(cluster) = named {
-        let own = format!("/clusters/{}", cluster.name);
+    if let Some(name) = name {
+        let own = format!("/clusters/{name}");
         replace_start(request, &format!("{api}{own}"), api);
         pages = if api.is_empty() { own } else { String::new() };
     }
@@ -101,12 +103,14 @@ fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestCo
     };
 
     let is_chosen = named.is_some() || fleet.clusters.len() == 1;
+    let names_unknown_cluster = name.is_some() && named.is_none();
     RequestContext {
         server,
         handle: cluster.handle.clone(),
         cluster,
         fleet,
         is_chosen,
+        names_unknown_cluster,
         url,
         prefix: Prefix { base, cluster: pages },
     }

@@ -8,10 +8,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
 use axum::{Extension, Router, middleware};
-use treekeeper_app::Problem;
 use treekeeper_sync::access::Role;
 
-use super::gate::{AccessPolicy, Caller, RouteContent, RouteScope, admit};
+use super::gate::{AccessPolicy, RouteContent, RouteScope, admit};
 use super::metrics::{self, MetricSources};
 use super::pages::forms;
 use super::pages::refused::for_people;
@@ -126,10 +125,7 @@ async fn hardened(mut response: Response) -> Response {
 
 async fn nothing(uri: Uri) -> Response {
     if uri.path().trim_start_matches("/api/v1").starts_with("/clusters/") {
-        // The outcome `usage` tells a client that its `--cluster` is wrong.
-        let problem = Problem::usage("this daemon has no such cluster")
-            .with_hint("`treekeeper fleet` lists the clusters");
-        return (StatusCode::NOT_FOUND, answer::problem(&problem)).into_response();
+        return answer::unknown_cluster();
     }
     answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }
@@ -178,20 +174,13 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
 }
 
 /// Returns the metrics of the clusters and stages that the caller may read.
-async fn measured(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
-) -> Response {
+async fn measured(Extension(context): Extension<Arc<RequestContext>>) -> Response {
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
     // With `[clusters]`, shared sources fetch from git; otherwise the only cluster fetches by itself.
     let is_fleet = !context.fleet.sources.is_empty();
-    let clusters = context
-        .clusters()
-        .iter()
-        .filter(|cluster| caller.sees(cluster.stage.as_deref()));
+    let clusters = context.clusters().iter();
     let facts = context.fleet.facts();
-    let mut backlogs = context.fleet.promoter.backlogs();
-    backlogs.retain(|stage, _| caller.sees(Some(stage)));
+    let backlogs = context.fleet.backlogs();
 
     let measured = MetricSources {
         stages: (&facts, &backlogs),

@@ -51,6 +51,8 @@ pub struct Fleet {
     pub promoter: Arc<Promoter>,
     /// The fetches of the sources.
     pub git: GitMetrics,
+    /// The fleet of which this is a part; see [`Fleet::limited`].
+    pub whole: Option<Arc<Fleet>>,
 }
 
 /// One running cluster.
@@ -122,7 +124,8 @@ impl Fleet {
     /// Returns the facts of the stages as the server may show them.
     pub fn facts(&self) -> Facts {
         // All clusters have the same limit.
-        self.clusters[0].handle.disclosure.of_facts(self.promoter.facts())
+        let facts = self.clusters[0].handle.disclosure.of_facts(self.promoter.facts());
+        facts.hiding(|stage| self.hidden().has_stage(stage))
     }
 
     /// Returns the view of all clusters.
@@ -232,8 +235,10 @@ impl Fleet {
 
     /// Returns the warning about the files of an approval or a promotion that the previous stage never received.
     pub async fn unreceived(&self, request: &CommitRequest, facts: &Facts) -> Option<String> {
+        // The previous stage may be hidden from the caller.
+        let whole = self.whole.as_deref().unwrap_or(self);
         let reader_of = |name: &str| {
-            let settings = self.cluster(name)?.handle.settings.borrow();
+            let settings = whole.cluster(name)?.handle.settings.borrow();
             Some(TreeReader::new(
                 &settings.repository,
                 &settings.syncer.policy.rules,

@@ -11,6 +11,7 @@ use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
+use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
@@ -84,6 +85,7 @@ pub struct Handle {
     pub(super) measures: DaemonMetrics,
     pub(super) logouts: Logouts,
     pub(super) disclosure: Disclosure,
+    pub(super) hidden: HiddenNames,
 }
 
 impl Handle {
@@ -133,7 +135,9 @@ impl Handle {
     /// Submits an action, and returns once it is done or queued for the leader. Its outcome is unknown if the cluster
     /// has not answered within 4 s or the daemon shuts down meanwhile.
     pub async fn submit(&self, request: ActionRequest) -> Submitted {
-        self.submit_as(&audit::new_id(), request).await
+        let mut submitted = self.submit_as(&audit::new_id(), request).await;
+        submitted.entry = submitted.entry.concealed(&self.hidden);
+        submitted
     }
 
     /// Like [`Handle::submit`], under the id of a form or of an action on several clusters.
@@ -169,7 +173,7 @@ impl Handle {
 
     /// Returns a recent action that this replica has accepted or run, even if the audit log could not be written.
     pub fn action(&self, id: &str) -> Option<AuditEntry> {
-        self.journal.action(id)
+        Some(self.journal.action(id)?.concealed(&self.hidden))
     }
 
     /// Waits until the cluster has been observed again and its status is published. The caller must bound the wait.
@@ -180,11 +184,12 @@ impl Handle {
     /// Returns the last published status.
     pub fn snapshot(&self) -> Snapshot {
         let mut snapshot = self.snapshot.borrow().clone();
-        snapshot.report = self.disclosure.of_status(snapshot.report);
+        snapshot.report = self.disclosure.of_status(snapshot.report).concealed(&self.hidden);
         snapshot
     }
 
-    /// Returns a receiver of the published status, which closes when the daemon stops.
+    /// Returns a receiver of the published status, which closes when the daemon stops. It withholds nothing, so a
+    /// response takes its messages from [`Handle::snapshot`].
     pub fn published(&self) -> watch::Receiver<Snapshot> {
         self.snapshot.clone()
     }
@@ -219,9 +224,11 @@ impl Handle {
 
     /// Returns the last activities.
     pub fn activity(&self) -> ActivityReport {
-        ActivityReport {
-            activities: self.journal.activities(),
+        let mut activities = self.journal.activities();
+        for activity in &mut activities {
+            self.hidden.conceal(&mut activity.text);
         }
+        ActivityReport { activities }
     }
 
     /// Adds an activity.

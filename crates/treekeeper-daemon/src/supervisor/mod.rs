@@ -7,6 +7,8 @@ mod disclosure;
 mod fleet;
 mod handle;
 mod journal;
+mod limited;
+mod limited_reads;
 mod logouts;
 mod measures;
 mod notice;
@@ -28,6 +30,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::Problem;
 use treekeeper_app::engine::{CacheClient, CacheRequest};
 use treekeeper_core::controller::daemon::{self, Controls};
+use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_sync::action::ActionRequest;
 
@@ -83,6 +86,7 @@ impl Daemon {
             logouts: process.logouts.clone(),
             measures: process.measures.clone(),
             disclosure: Disclosure::Everything,
+            hidden: HiddenNames::default(),
         };
 
         let action_handler = ActionHandler {

@@ -18,6 +18,7 @@ use treekeeper_app::zk::Session;
 use treekeeper_app::{Kind, Problem};
 use treekeeper_core::controller::Source;
 use treekeeper_core::controller::rollback::Target;
+use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::history::Commits;
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterState;
@@ -27,7 +28,7 @@ use treekeeper_sync::operation::Failure;
 
 use super::handle::Snapshot;
 use super::planner::Planner;
-use super::{Disclosure, Settings};
+use super::{Disclosure, Settings, limited_reads};
 
 /// Queries that wait for their answers.
 const QUERIES_MAX: usize = 64;
@@ -60,10 +61,12 @@ struct KeptHistory {
 }
 
 /// The reader that answers queries about one cluster.
+#[derive(Clone)]
 pub struct Reader {
     sources: Arc<Sources>,
-    answers: Mutex<BTreeMap<Query, AnswerReceiver>>,
-    history: Mutex<Option<KeptHistory>>,
+    answers: Arc<Mutex<BTreeMap<Query, AnswerReceiver>>>,
+    history: Arc<Mutex<Option<KeptHistory>>>,
+    hidden: HiddenNames,
 }
 
 /// The data sources for queries.
@@ -99,8 +102,17 @@ impl Reader {
                 reads: Semaphore::new(READS_MAX),
                 closed: CancellationToken::new(),
             }),
-            answers: Mutex::default(),
-            history: Mutex::default(),
+            answers: Arc::default(),
+            history: Arc::default(),
+            hidden: HiddenNames::default(),
+        }
+    }
+
+    /// Returns a reader that shares this one's sessions and caches, and whose answers lack the hidden names.
+    pub(super) fn hiding(&self, hidden: &HiddenNames) -> Reader {
+        Reader {
+            hidden: hidden.clone(),
+            ..self.clone()
         }
     }
 
@@ -108,8 +120,19 @@ impl Reader {
     ///
     /// # Errors
     /// A cluster or repository that can't be read, a subject that does not exist, too many queries, or a query that the
-    /// daemon's [`Disclosure`] does not allow.
+    /// daemon's [`Disclosure`] or the caller's stages do not allow.
     pub async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
+        if self.hidden.is_empty() {
+            return self.answer(query).await;
+        }
+        limited_reads::check_query(&query)?;
+        Ok(limited_reads::concealed_answer(
+            self.answer(query).await?,
+            &self.hidden,
+        ))
+    }
+
+    async fn answer(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let disclosure = self.sources.disclosure;
         if !disclosure.allows(&query) {
             return Err(Disclosure::refusal());

@@ -68,7 +68,7 @@ pub(crate) async fn fleet(
     // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.facts());
     let known = commit::read(&context, mentioned(&context, &rows)).await;
-    let report = context.fleet_report(&caller);
+    let report = context.fleet.report();
     let facts = context.fleet.facts();
     let offers = Offers::new(&context, &caller, &facts);
 
@@ -111,7 +111,8 @@ fn mentioned(context: &RequestContext, rows: &[Revision]) -> Vec<String> {
 
 /// Returns the newest commits, and the older ones that clusters have or would roll back to; none without stages.
 fn rows(facts: &Facts) -> Vec<Revision> {
-    let ledgers = facts.members.iter().map(|it| &it.health.ledger);
+    let shown = facts.members.iter().filter(|it| !facts.hides(it));
+    let ledgers = shown.map(|it| &it.health.ledger);
     let deployed = ledgers.flat_map(|it| it.current.iter().chain(it.last_good()));
     let mut ages: Vec<usize> = deployed
         .filter_map(|it| facts.branch.age(it))

@@ -51,7 +51,7 @@ pub(crate) async fn page(
 
     // In each visible stage, compare the commit with the one that each cluster had before it.
     let mut changes = Vec::new();
-    for stage in (0..facts.stages.len()).filter(|it| caller.sees(Some(&facts.stages[*it].name))) {
+    for stage in facts.shown_stages() {
         changes.push(
             context
                 .fleet

@@ -77,7 +77,6 @@ impl<'a> Offers<'a> {
             .iter()
             .filter(|cluster| name.is_none() || cluster.stage.as_ref() == name);
         clusters
-            .filter(|cluster| self.caller.sees(cluster.stage.as_deref()))
             .map(|cluster| (cluster.name.as_str(), cluster.handle.snapshot().report))
             .collect()
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_core::promotion::Cause;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::progress::{CommitState, StageProgress};
+use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_model::{Phrase, Revision};
 use treekeeper_sync::operation::Timestamp;
 
@@ -44,7 +44,7 @@ impl Pipeline {
         let views = facts.views(Timestamp::now());
 
         let mut row = |commit: &Revision| {
-            let progress = offers.caller.progress(facts, &views, commit);
+            let progress = CommitProgress::of(facts, &views, commit);
             let of_commit = offers.of_commit(&progress);
             let cell = |progress: StageProgress| {
                 let mut of_cell = offers.of_cell(&progress, commit);
@@ -78,9 +78,9 @@ impl Pipeline {
             }
         };
 
-        let stages = facts.stages.iter().map(|it| it.name.clone());
+        let stages = facts.shown_stages().map(|it| facts.stages[it].name.clone());
         Pipeline {
-            stages: stages.filter(|it| offers.caller.sees(Some(it))).collect(),
+            stages: stages.collect(),
             rows: commits.iter().map(&mut row).collect(),
         }
     }

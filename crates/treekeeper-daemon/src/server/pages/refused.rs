@@ -16,6 +16,7 @@ use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
 use crate::server::form::address;
 use crate::server::gate::Caller;
+use crate::server::prefix::Prefix;
 
 /// The page of a refusal.
 #[derive(Template)]
@@ -56,15 +57,24 @@ pub(crate) async fn for_people(
         return response;
     };
 
+    // Behind the gate, the context has only the clusters that the caller may see.
+    let admitted = response.extensions().get::<Arc<RequestContext>>();
+    let context = admitted.unwrap_or(&context);
+    // The refused request may name a cluster that has no pages for the caller.
+    let front = Prefix {
+        base: context.prefix.base.clone(),
+        cluster: String::new(),
+    };
+
     let status = response.status();
     let page = Refused {
         frame: match response.extensions().get::<Caller>() {
             Some(caller) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
-                Frame::new(&context, caller, "/plan", "Never synced")
+                Frame::new(context, caller, "/plan", "Never synced")
             }
-            Some(caller) => Frame::new(&context, caller, "", title(status)),
+            Some(caller) => Frame::new(context, caller, "", title(status)),
             // A caller who was refused at the gate may have no read access.
-            None => Frame::bare(&context.prefix, title(status)),
+            None => Frame::bare(&front, title(status)),
         },
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,

@@ -6,6 +6,7 @@ pub(super) mod fleet_actions;
 pub(super) mod fleet_commits;
 pub(super) mod fleet_serve;
 pub(super) mod force_pushes;
+mod limited_tokens;
 mod missed_stops;
 mod next_steps;
 pub(super) mod staged;

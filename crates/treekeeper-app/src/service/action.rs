@@ -49,6 +49,11 @@ const WITHOUT_SESSION: [Code; 5] = [
     Code::DEADLINE,
 ];
 
+/// Returns the id of a new action, under which the audit log will have it.
+pub fn new_action_id() -> String {
+    audit::new_id()
+}
+
 /// Refuses arguments that make no sense, before anything connects or is queued.
 ///
 /// # Errors

@@ -41,7 +41,7 @@ use crate::promotion::health_check::HealthCheck;
 use crate::worker::blocking;
 use crate::zk::SessionOptions;
 
-pub use action::check_action;
+pub use action::{check_action, new_action_id};
 pub use answer::{Answer, Format, Output, Printed, StatusAnswer, View, WithCommits};
 pub use performed::{ActionResult, Detail};
 pub use query::{Preview, Purpose, Query, SyncPreview};

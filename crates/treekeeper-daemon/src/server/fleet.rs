@@ -11,12 +11,11 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
 };
-use treekeeper_app::service::SyncPreview;
 use treekeeper_app::service::several::FleetAction;
+use treekeeper_app::service::{SyncPreview, new_action_id};
 use treekeeper_app::{Kind, Problem};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
@@ -220,7 +219,7 @@ impl RequestContext {
         let facts = self.fleet.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(caller, &facts, &resolved, role)?;
-        let entry = self.fleet.grant(audit::new_id(), resolved, facts).await?;
+        let entry = self.fleet.grant(new_action_id(), resolved, facts).await?;
         let problem = match entry.state {
             ActionState::Succeeded => None,
             ActionState::Refused => Some(Problem::refused(&entry.result)),

@@ -2,6 +2,32 @@
 
 pub(super) use treekeeper_app::http::with_query as address;
 
+/// The address of a form that was not submitted, with its input.
+#[derive(Clone)]
+pub(super) struct UnsentForm(pub(super) String);
+
+/// The fields that name the subject of a form, or that its user fills in.
+pub(super) const INPUTS: [&str; 9] = [
+    "stage",
+    "target",
+    "commit",
+    "prune_roots",
+    "what",
+    "path",
+    "host",
+    "until",
+    "reason",
+];
+
+/// Returns the form at `page` with the input of a submission.
+pub(super) fn refilled(page: &str, body: &str) -> UnsentForm {
+    let fields = fields(body);
+    UnsentForm(address(
+        page,
+        &INPUTS.map(|name| (name, field(&fields, name).unwrap_or_default())),
+    ))
+}
+
 /// Returns the fields of a form with their values; invalid UTF-8 becomes U+FFFD.
 pub(super) fn fields(body: &str) -> Vec<(String, String)> {
     form_urlencoded::parse(body.as_bytes()).into_owned().collect()

@@ -20,9 +20,9 @@ use treekeeper_sync::access::{AccessDenial, PREFIX, ROLE_HEADER, Role, TokenHash
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::remedies::{Command, sentence};
 
+use super::form::refilled;
 use super::hook::{self, Refusal};
 use super::oidc::Rejection;
-use super::pages::forms::refilled;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
 use crate::supervisor::Disclosure;

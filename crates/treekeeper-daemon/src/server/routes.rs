@@ -22,7 +22,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// Returns every route's path, access policy and handler.
 fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
-    let forms = forms::ROUTES.iter().map(|(path, form, place)| {
+    let forms = pages::form::ROUTES.iter().map(|(path, form, place)| {
         let methods = get(forms::page::show_form).post(forms::submit::submit);
         let policy = AccessPolicy::Form(form.kind().least_role());
         (path.as_str(), policy, methods.layer(Extension((*form, *place))))

@@ -59,6 +59,7 @@ pub(super) fn concealed_answer(answer: Arc<Answer>, hidden: &HiddenNames) -> Arc
         | Answer::Blame(_)
         | Answer::Search(_)
         | Answer::Values(_)
+        | Answer::Reading(_)
         | Answer::Collections(_) => return answer,
     })
 }

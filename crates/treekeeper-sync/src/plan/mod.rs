@@ -35,6 +35,7 @@ mod spelling;
 pub(crate) mod tests;
 pub mod text_view;
 mod unnamed;
+mod versions;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -215,7 +215,7 @@ impl MaskedPlan {
 
     /// Returns the state that an action must find in order to apply this plan.
     pub fn reviewed(&self, cluster: &ClusterReading) -> Reviewed {
-        Reviewed::of(cluster, &self.plan)
+        Reviewed::of(cluster, self.plan.versions_digest())
     }
 
     /// Returns the summary line; `None` if no plan was made.

@@ -63,7 +63,7 @@ pub(crate) async fn fleet(
     Extension(caller): Extension<Caller>,
     Query(submitted): Query<Submitted>,
 ) -> Response {
-    let answers = submitted.rows(&context, &caller).await;
+    let answers = submitted.rows(&context).await;
 
     // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.facts());

@@ -10,6 +10,7 @@ mod code;
 mod commit;
 pub(super) mod fleet;
 pub(super) mod fleet_commit;
+pub(super) mod form;
 pub(super) mod forms;
 pub(super) mod history;
 pub(super) mod hosts;

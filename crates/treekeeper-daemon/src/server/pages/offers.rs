@@ -9,7 +9,7 @@ use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::operation::Timestamp;
 
-use super::forms::{Form, Place};
+use super::form::{Form, Place};
 use super::steps::Button;
 use crate::server::RequestContext;
 use crate::server::form::address;

@@ -20,8 +20,8 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
+use super::form::{Form, Place};
 use super::forms::outcome::Submitted;
-use super::forms::{Form, Place};
 use super::hosts::{rank, since, tone};
 use super::incident::Incident;
 use super::solr::Collections;
@@ -128,7 +128,7 @@ pub(crate) async fn overview(
     Extension(caller): Extension<Caller>,
     Query(submitted): Query<Submitted>,
 ) -> Response {
-    let answers = submitted.rows(&context, &caller).await;
+    let answers = submitted.rows(&context).await;
     let snapshot = context.handle.snapshot();
     let report = &snapshot.report;
     let may = |role| may(&context, &caller, role);

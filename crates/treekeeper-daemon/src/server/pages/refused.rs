@@ -10,11 +10,10 @@ use axum::middleware::Next;
 use axum::response::Response;
 use treekeeper_model::code::Code;
 
-use super::forms::UnsentForm;
 use super::{Frame, show};
 use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
-use crate::server::form::address;
+use crate::server::form::{UnsentForm, address};
 use crate::server::gate::Caller;
 use crate::server::prefix::Prefix;
 

@@ -22,7 +22,7 @@ pub fn check_reviewed(reading: &Reading<'_>, plans: [&Plan; 2], progress: &Progr
     };
     // A tree is never left between two commits.
     let is_begun = progress.batches.is_some() || reading.marker_stands();
-    let is_shown = |plan: &&Plan| Reviewed::of(&reading.cluster, plan) == *reviewed;
+    let is_shown = |plan: &&Plan| Reviewed::of(&reading.cluster, plan.versions_digest()) == *reviewed;
     if is_begun || !reading.operation.takes_lock() || plans.iter().any(is_shown) {
         return Ok(());
     }

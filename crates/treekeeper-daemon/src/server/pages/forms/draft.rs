@@ -10,10 +10,10 @@ use treekeeper_core::promotion::{CommitRequest, Facts};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{Action, ActionRequest};
 
-use super::{Form, Place};
 use crate::server::RequestContext;
 use crate::server::form::{field, fields};
 use crate::server::gate::Caller;
+use crate::server::pages::form::{Form, Place};
 use crate::supervisor::Cluster;
 
 /// The value of the field `stage` for all clusters; no stage can have this name.
@@ -97,12 +97,7 @@ impl Draft {
         match name {
             "" => Ok(self.scopes().first().copied().unwrap_or(Scope::All)),
             ALL => Ok(Scope::All),
-            name => {
-                let stage = stage_named(&self.facts.stages, name)?;
-                self.context
-                    .permits(&self.caller, &self.facts, Some(stage), Role::Viewer)?;
-                Ok(Scope::Stage(stage))
-            }
+            name => Ok(Scope::Stage(stage_named(&self.facts.stages, name)?)),
         }
     }
 
@@ -111,7 +106,7 @@ impl Draft {
         if (self.form, self.place) != (Form::Stop, Place::Fleet) {
             return Vec::new();
         }
-        let stages = [None].into_iter().chain((0..self.facts.stages.len()).map(Some));
+        let stages = [None].into_iter().chain(self.facts.shown_stages().map(Some));
         stages
             .filter(|stage| {
                 self.context
@@ -176,7 +171,7 @@ impl Draft {
         Some(&self.facts.stages[self.stage()?].name)
     }
 
-    /// Returns the clusters of the scope that the caller may see.
+    /// Returns the clusters of the scope.
     pub(super) fn clusters(&self) -> Vec<Arc<Cluster>> {
         let stages = self
             .on_commit
@@ -191,9 +186,11 @@ impl Draft {
                 (None, Scope::All) => true,
             }
         };
-        let clusters = self.context.fleet.clusters.iter().filter(is_in_scope);
-        clusters
-            .filter(|it| self.caller.sees(it.stage.as_deref()))
+        self.context
+            .fleet
+            .clusters
+            .iter()
+            .filter(is_in_scope)
             .cloned()
             .collect()
     }

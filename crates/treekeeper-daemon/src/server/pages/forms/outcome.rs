@@ -11,10 +11,9 @@ use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_model::{CommandLine, Phrase, phrase};
 use treekeeper_sync::action::ActionKind;
 
-use super::super::activity::Row;
-use super::super::{BAD, GOOD, PLAIN, WAIT, sentences};
 use crate::server::RequestContext;
-use crate::server::gate::Caller;
+use crate::server::pages::activity::Row;
+use crate::server::pages::{BAD, GOOD, PLAIN, WAIT, sentences};
 use crate::supervisor::Cluster;
 
 /// How long a page waits for an audit log: it must also work without ZooKeeper.
@@ -33,14 +32,12 @@ pub(crate) struct Submitted {
 
 impl Submitted {
     /// Returns a row for each cluster that the action has concerned, and rows for their warnings and hints.
-    pub(in crate::server::pages) async fn rows(&self, context: &RequestContext, caller: &Caller) -> Vec<Row> {
+    pub(in crate::server::pages) async fn rows(&self, context: &RequestContext) -> Vec<Row> {
         // An outcome can quote both sides of a conflict.
         if self.order.is_empty() || context.shows_only_status() {
             return Vec::new();
         }
-        let mut clusters = context.clusters().to_vec();
-        clusters.retain(|cluster| caller.sees(cluster.stage.as_deref()));
-        let entries = entries(&clusters, &self.order).await;
+        let entries = entries(context.clusters(), &self.order).await;
         let Some((_, first)) = entries.first() else {
             return Vec::new();
         };

@@ -9,24 +9,24 @@ use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_app::Problem;
-use treekeeper_app::operate::audit::new_id;
 use treekeeper_app::promotion::grant::warnings;
-use treekeeper_app::service::Answer;
+use treekeeper_app::service::{Answer, new_action_id};
 use treekeeper_model::{CommandLine, Phrase, Revision, phrase, shell_word};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
 
-use super::super::changes::ChangeRange;
-use super::super::commit::{self, Commit};
-use super::super::offers::Offers;
-use super::super::pipeline::Pipeline;
-use super::super::plan::Outline;
-use super::super::steps::sync_title;
-use super::super::{Frame, sentences, show};
 use super::draft::{ALL, Draft, Scope};
 use super::preview::{Effect, Preview, previews};
-use super::{Form, INPUTS, Place};
+use crate::server::form::INPUTS;
 use crate::server::gate::Caller;
+use crate::server::pages::changes::ChangeRange;
+use crate::server::pages::commit::{self, Commit};
+use crate::server::pages::form::{Form, Place};
+use crate::server::pages::offers::Offers;
+use crate::server::pages::pipeline::Pipeline;
+use crate::server::pages::plan::Outline;
+use crate::server::pages::steps::sync_title;
+use crate::server::pages::{Frame, sentences, show};
 use crate::server::{RequestContext, answer};
 
 /// The most commits that an approval lists.
@@ -240,7 +240,7 @@ fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Com
 
 /// Returns the fields that name the action's subject, and those that bind it to the previews.
 fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
-    let mut fields = vec![("id", new_id())];
+    let mut fields = vec![("id", new_action_id())];
     // Unlike "one deployment back", a commit does not change with the next deployment.
     match previews.iter().find_map(Preview::commit) {
         Some(commit) if draft.form == Form::Rollback => fields.push(("target", commit.to_string())),
@@ -305,7 +305,9 @@ async fn all_warnings(draft: &Draft, previews: &[Preview]) -> Vec<Phrase> {
                 .map(Phrase::from),
         );
     }
-    all
+    all.iter()
+        .map(|warning| draft.context.fleet.concealed(warning))
+        .collect()
 }
 
 /// Returns the commits that an approval or a promotion brings to any cluster of its stage, newest first.

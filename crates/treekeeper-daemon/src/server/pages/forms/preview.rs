@@ -20,13 +20,12 @@ use treekeeper_sync::action::{
 };
 use treekeeper_sync::gate::{Absence, Blocker};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::plan::Plan;
 use treekeeper_sync::reconciler::{Drift, Syncing};
 use treekeeper_sync::remedies::SyncCommand;
 
-use super::super::{can_return_to, sentences, steps};
-use super::Form;
 use super::draft::{Draft, Scope};
+use crate::server::pages::form::Form;
+use crate::server::pages::{can_return_to, sentences, steps};
 use crate::supervisor::Cluster;
 
 /// How long a form waits for a cluster's holds, for the plan that follows an action, and for an action's own plan.
@@ -136,7 +135,7 @@ impl Preview {
         preview.warnings.extend(steps::warning(action.kind(), &status));
         preview.reviewed = status.reading().map(|reading| match preview.plan() {
             Some(plan) => plan.reviewed(reading.cluster()),
-            None => Reviewed::of(reading.cluster(), &Plan::default()),
+            None => Reviewed::of(reading.cluster(), String::new()),
         });
         preview
     }

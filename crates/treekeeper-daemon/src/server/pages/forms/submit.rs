@@ -11,18 +11,19 @@ use axum::Extension;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 use treekeeper_app::Problem;
-use treekeeper_app::operate::audit::new_id;
+use treekeeper_app::service::new_action_id;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
 use super::draft::{Draft, Scope};
+use super::outcome;
 use super::page::{consequences, render};
 use super::preview::{Preview, previews};
-use super::{Form, Place, outcome};
 use crate::server::form::address;
 use crate::server::gate::Caller;
+use crate::server::pages::form::{Form, Place};
 use crate::server::{RequestContext, answer};
 
 /// How often, and at which interval, a submission looks for the end of a queued action before it shows it as running.
@@ -67,8 +68,10 @@ pub(crate) async fn submit(
 async fn submit_once(draft: &Draft) -> Response {
     // The id becomes the name of a znode.
     let id = match draft.field("id") {
-        id if id.len() == new_id().len() && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => id.to_owned(),
-        _ => new_id(),
+        id if id.len() == new_action_id().len() && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+            id.to_owned()
+        }
+        _ => new_action_id(),
     };
     let lock = draft.context.submissions.lock_of(&id);
     let _turn = lock.lock().await;
@@ -174,7 +177,9 @@ async fn run(draft: &Draft, id: &str, request: ActionRequest, previews: &[Previe
             handle.note_unconfirmed(&handle.submit_as(id, own).await.entry);
         }
     } else if !requests.is_empty() {
+        // A stop is stored in every cluster, also in those that the caller may not see.
         for done in fleet
+            .whole()
             .act(FleetAction::of_each(id, request.clone(), requests))
             .await
             .clusters

@@ -26,7 +26,7 @@ const BAD_IN_PROD: &str = "bad-only-prod-1";
 const CLUSTER_PAGES: &str = "/ /plan /drift /tree /hosts /history /history/1 /activity /metrics /nothing \
     /orders/abort /orders/drain /orders/heal /orders/pause /orders/remove-host /orders/resume /orders/retry \
     /orders/rollback /orders/stop /orders/sync /orders/unpause /orders/unpin";
-const FLEET_PAGES: &str = "/ /metrics /nothing /fleet /fleet/commit /fleet/result /fleet/approve /fleet/promote \
+const FLEET_PAGES: &str = "/ /metrics /nothing /fleet /fleet/commit /fleet/pause /fleet/unpause /fleet/approve /fleet/promote \
     /fleet/reject /fleet/retry /fleet/rollback /fleet/stop /fleet/resume /fleet/unpin";
 
 /// A fleet whose stage prod needs approvals, with a daemon that needs tokens.

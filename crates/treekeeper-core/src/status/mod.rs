@@ -89,6 +89,16 @@ impl ClusterStatus {
         self.conditions.iter().find_map(Condition::failed_tree)
     }
 
+    /// Returns whether the cluster can be rolled back to a commit: one that failed there is never offered.
+    pub fn can_return_to(&self, commit: &str) -> bool {
+        let Some(ledger) = self.reading().and_then(|it| it.ledger()) else {
+            return true;
+        };
+        let verdict = ledger.verdicts.iter().find(|it| it.commit.as_str() == commit);
+        !verdict.is_some_and(|it| it.is_rejected())
+            && ledger.rejections.iter().all(|it| it.commit.as_str() != commit)
+    }
+
     /// Returns the last good commit and the failed one, which may be live or rolled back.
     pub fn failed_range(&self) -> Option<(&Revision, &Revision)> {
         let judged = self

@@ -13,6 +13,7 @@ mod logouts;
 mod measures;
 mod notice;
 mod planner;
+pub(crate) mod preview;
 mod process;
 mod reader;
 pub(crate) mod samples;

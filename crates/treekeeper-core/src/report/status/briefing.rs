@@ -51,6 +51,26 @@ pub struct HoldRow {
     pub(super) origin: Phrase,
 }
 
+impl HoldRow {
+    /// Returns the scope of the hold, and who has set it, when and why.
+    pub fn sentence(&self) -> Phrase {
+        let author = self
+            .author
+            .as_ref()
+            .map(|(by, at)| phrase!("by {}, {}", by, Phrase::time(at)));
+        let reason = self
+            .reason
+            .as_ref()
+            .map(|reason| phrase!(": {}", reason.printable()));
+        phrase!(
+            "{}{}{}",
+            self.scope,
+            author.unwrap_or_default(),
+            reason.unwrap_or_default()
+        )
+    }
+}
+
 impl ClusterStatus {
     /// Returns the briefing about the condition that determines the state.
     pub fn briefing(&self) -> Briefing {

@@ -177,7 +177,7 @@ fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
         .iter()
         .find(|hold| hold.label == state.into_str())
     {
-        return Some(sentences::hold(hold));
+        return Some(hold.sentence());
     }
     if let (State::Failed, Some((commit, cause))) = (state, status.failure()) {
         return Some(phrase!("{} was rolled back: {}", commit, cause));

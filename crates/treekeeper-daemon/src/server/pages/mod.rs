@@ -313,16 +313,6 @@ fn may(context: &RequestContext, caller: &Caller, role: Role) -> bool {
     .is_ok()
 }
 
-/// Returns whether a cluster can be rolled back to a commit: one that failed there is never offered.
-fn can_return_to(status: &ClusterStatus, commit: &str) -> bool {
-    let Some(ledger) = status.reading().and_then(|it| it.ledger()) else {
-        return true;
-    };
-    let verdict = ledger.verdicts.iter().find(|it| it.commit.as_str() == commit);
-    !verdict.is_some_and(|it| it.is_rejected())
-        && ledger.rejections.iter().all(|it| it.commit.as_str() != commit)
-}
-
 /// Renders a page as a response.
 pub(crate) fn show(status: StatusCode, page: &impl Template) -> Response {
     match page.render() {

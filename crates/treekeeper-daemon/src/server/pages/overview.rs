@@ -27,7 +27,7 @@ use super::incident::Incident;
 use super::solr::Collections;
 use super::steps::StepView;
 use super::timeline::Timeline;
-use super::{BAD, Frame, may, sentences, show};
+use super::{BAD, Frame, may, show};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 use crate::supervisor::Snapshot;
@@ -96,7 +96,7 @@ impl Fact {
             Fact::Sentence(label, text) => (label, text),
             Fact::Hold(hold) => (
                 hold.label,
-                quotations.condense(&sentences::hold(&hold)).unwrap_or_default(),
+                quotations.condense(&hold.sentence()).unwrap_or_default(),
             ),
         }
     }

@@ -1,7 +1,6 @@
 //! Sentences on a page: commits are named by their subjects, and times become ages.
 
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::HoldRow;
 use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{NAMED_MAX, Phrase, SpanKind, listed, phrase};
 
@@ -58,24 +57,6 @@ fn time_after(previous: Option<&mut Part>, time: String) -> Part {
         before.truncate(before.len() - "at ".len());
     }
     Part::Time(time)
-}
-
-/// Returns the scope of a hold, and who has set it, when and why.
-pub(super) fn hold(hold: &HoldRow) -> Phrase {
-    let author = hold
-        .author
-        .as_ref()
-        .map(|(by, at)| phrase!("by {}, {}", by, Phrase::time(at)));
-    let reason = hold
-        .reason
-        .as_ref()
-        .map(|reason| phrase!(": {}", reason.printable()));
-    phrase!(
-        "{}{}{}",
-        hold.scope,
-        author.unwrap_or_default(),
-        reason.unwrap_or_default()
-    )
 }
 
 /// Returns each sentence once. With several clusters, it names those that it is about. Times are not compared, since an

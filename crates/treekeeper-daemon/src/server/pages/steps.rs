@@ -1,12 +1,9 @@
-//! A cluster's next steps as buttons beside their commands (`steps.html`), and the warnings of forms.
+//! A cluster's next steps as buttons beside their commands (`steps.html`).
 
-use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::{CommandLine, Phrase, ZnodePath, phrase};
+use treekeeper_model::{CommandLine, Phrase, ZnodePath};
 use treekeeper_sync::access::Role;
-use treekeeper_sync::action::{
-    Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
-};
+use treekeeper_sync::action::{Action, Overrides, PauseBody, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
 use crate::server::form::address;
@@ -174,44 +171,5 @@ pub(super) fn sync_title(overrides: &Overrides) -> &'static str {
         "Repair"
     } else {
         "Sync now"
-    }
-}
-
-/// Returns why an action would not have the expected effect on a cluster, as a sentence about it.
-pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Phrase> {
-    let failed = status
-        .failed_tree()
-        .map(|failed| phrase!("the failed commit {} ({})", failed.commit, failed.reason()));
-
-    let relapse = || {
-        if status.has(Kind::Reverted) {
-            return None;
-        }
-        let Condition::RolledBack(verdict) = status.find(Kind::RolledBack)? else {
-            return None;
-        };
-        Some(phrase!(
-            "{} failed in this cluster; review the plan to make sure that the next sync does not \
-             reintroduce the failed change",
-            verdict.commit
-        ))
-    };
-
-    match action {
-        ActionKind::Resume if failed.is_none() => relapse(),
-        ActionKind::Resume if status.has(Kind::Stopped) => Some(phrase!(
-            "resuming keeps {} live; roll back instead, unless that commit is not the cause",
-            failed?
-        )),
-        ActionKind::Heal => Some(phrase!(
-            "healing overwrites any hotfix with the values of {}",
-            failed?
-        )),
-        ActionKind::Sync => Some(phrase!(
-            "{} is live; check that this plan fixes the failure",
-            failed?
-        )),
-        ActionKind::Unpin => relapse(),
-        _ => None,
     }
 }

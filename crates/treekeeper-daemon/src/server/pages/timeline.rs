@@ -14,7 +14,7 @@ use treekeeper_model::history::Kind;
 
 use super::commit::Commit;
 use super::review::OPTIONAL_READ_MAX;
-use super::{BAD, GOOD, PLAIN, WAIT, can_return_to};
+use super::{BAD, GOOD, PLAIN, WAIT};
 use crate::server::RequestContext;
 use crate::server::form::address;
 
@@ -157,7 +157,7 @@ impl Row {
             changes: known.counts().in_words(["created", "changed", "deleted"]),
             took: known.took(),
             // A commit that has failed or was rejected in this cluster gets no rollback link.
-            back: if can_return_to(status, &known.commit) {
+            back: if status.can_return_to(&known.commit) {
                 address("/orders/rollback", &[("target", &commit.id)])
             } else {
                 String::new()

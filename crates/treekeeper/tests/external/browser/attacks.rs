@@ -130,7 +130,7 @@ fn forged_browser_requests_are_rejected() {
     a login that leads away: 303, leads to /
     two slashes: 404
     a page for nobody: 303, leads to /login?next=/hosts
-    a header in a value: 303, leads to /?order=ID
+    a header in a value: 409
     ");
     assert!(
         !site.session.text("/hosts").contains("null"),

@@ -130,11 +130,10 @@ impl Week {
         self.see("unreachable");
         self.open_form("Stop prod");
         self.submit("the shop is down");
-        self.see("The stop did not succeed in 1 of 3 clusters: prod-3");
-        self.see(". A daemon applies the stop to prod-3");
+        self.see("prod-3: stop (the shop is down): cannot reach ZooKeeper");
+        self.see("The cluster is not stopped. Other clusters store the stop");
         self.look("stop");
         assert!(self.fixture.version_of("prod-1").is_null() && self.fixture.version_of("prod-2").is_null());
-        self.browser.press("Back to the pipeline");
         self.see("stopped");
         assert!(self.browser.has("a[aria-label='Resume prod']"));
         self.look("stopped");
@@ -152,13 +151,12 @@ impl Week {
         self.open_form(&format!("Roll back prod {good:.12}"));
         self.see("No changes");
         self.look("rollback");
-        self.browser.click("input[name=force]");
+        self.browser.click("input[name=confirmed]");
         self.submit("64 workers are too many");
         for cluster in ["prod-1", "prod-2"] {
             wait("the rollback", || self.fixture.version_of(cluster) == good);
             assert_eq!(self.fixture.json(cluster, "/app")["workers"], 8);
         }
-        self.browser.press("Back to the pipeline");
         self.see("pinned");
         self.look("rolled-back");
     }
@@ -234,7 +232,7 @@ fn operator_recovers_a_fleet_from_failures_on_the_pipeline_page() {
 
     week.open_form("Unpin prod");
     week.submit("the fix is ready");
-    week.browser.press("Back to the pipeline");
+    week.see("Unpinned");
     assert_eq!(
         week.fixture.version_of("prod-1"),
         good,

@@ -105,7 +105,7 @@ fn failed_canary_is_fixed_from_the_dashboard_after_a_leader_failover() {
         text.contains("threads = 0 -> 8")
     });
     browser.fill("#reason", "the fix");
-    browser.click("input[name=overrides]");
+    browser.click("input[name=confirmed]");
     browser.click("main form button");
     shows(&format!("Synced to {fix:.12}"));
     shows("2 of 2 converged");

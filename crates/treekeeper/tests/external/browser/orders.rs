@@ -111,20 +111,20 @@ fn action_forms_are_shown_only_to_authorized_roles() {
         }
     }
     assert_snapshot!(table, @"
-    viewer, stop: This action requires the operator role, and viewer has the viewer role.
-    viewer, resume: This action requires the admin role, and viewer has the viewer role.
-    viewer, pause: This action requires the operator role, and viewer has the viewer role.
-    viewer, rollback: This action requires the admin role, and viewer has the viewer role.
-    viewer, unpin: This action requires the admin role, and viewer has the viewer role.
-    viewer, heal: This action requires the admin role, and viewer has the viewer role.
-    viewer, sync: This action requires the operator role, and viewer has the viewer role.
-    viewer, abort: This action requires the operator role, and viewer has the viewer role.
+    viewer, stop: viewer has the role viewer, but this action requires operator.
+    viewer, resume: viewer has the role viewer, but this action requires admin.
+    viewer, pause: viewer has the role viewer, but this action requires operator.
+    viewer, rollback: viewer has the role viewer, but this action requires admin.
+    viewer, unpin: viewer has the role viewer, but this action requires admin.
+    viewer, heal: viewer has the role viewer, but this action requires admin.
+    viewer, sync: viewer has the role viewer, but this action requires operator.
+    viewer, abort: viewer has the role viewer, but this action requires operator.
     operator, stop: a form
-    operator, resume: This action requires the admin role, and operator has the operator role.
+    operator, resume: operator has the role operator, but this action requires admin.
     operator, pause: a form
-    operator, rollback: This action requires the admin role, and operator has the operator role.
-    operator, unpin: This action requires the admin role, and operator has the operator role.
-    operator, heal: This action requires the admin role, and operator has the operator role.
+    operator, rollback: operator has the role operator, but this action requires admin.
+    operator, unpin: operator has the role operator, but this action requires admin.
+    operator, heal: operator has the role operator, but this action requires admin.
     operator, sync: a form
     operator, abort: a form
     admin, stop: a form

@@ -15,6 +15,7 @@ use crate::server::form::{field, fields};
 use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
 use crate::supervisor::Cluster;
+use crate::supervisor::preview::{Preview, Proposal};
 
 /// The value of the field `stage` for all clusters; no stage can have this name.
 pub(super) const ALL: &str = "*";
@@ -242,6 +243,21 @@ impl Draft {
             request.action.limit_to_pause(self.caller.role());
         }
         Ok(request)
+    }
+
+    /// Returns the previews of all clusters of the scope; none for an action that only restricts.
+    pub(super) async fn previews(&self, action: &Action) -> Vec<Preview> {
+        if self.form.only_restricts() {
+            return Vec::new();
+        }
+        let proposal = Proposal {
+            action,
+            on_commit: self.on_commit.as_ref(),
+            facts: &self.facts,
+            clusters: self.clusters(),
+            is_of_several: self.scope != Scope::Cluster,
+        };
+        proposal.previews().await
     }
 
     /// Checks that the caller has a role in the whole scope.

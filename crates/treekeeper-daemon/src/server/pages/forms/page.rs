@@ -16,7 +16,6 @@ use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
 
 use super::draft::{ALL, Draft, Scope};
-use super::preview::{Effect, Preview, previews};
 use crate::server::form::INPUTS;
 use crate::server::gate::Caller;
 use crate::server::pages::changes::ChangeRange;
@@ -28,6 +27,7 @@ use crate::server::pages::plan::Outline;
 use crate::server::pages::steps::sync_title;
 use crate::server::pages::{Frame, sentences, show};
 use crate::server::{RequestContext, answer};
+use crate::supervisor::preview::{Effect, Preview, consequences};
 
 /// The most commits that an approval lists.
 const ADMITTED_MAX: usize = 100;
@@ -81,7 +81,7 @@ pub(crate) async fn show_form(
         Err(problem) => return answer::problem(&problem),
     };
     match draft.request() {
-        Ok(request) => render(&draft, &previews(&draft, &request.action).await, None).await,
+        Ok(request) => render(&draft, &draft.previews(&request.action).await, None).await,
         // A field that the link leaves open is still to be filled in.
         Err(_) if draft.field("path").is_empty() => render(&draft, &[], None).await,
         Err(problem) => render(&draft, &[], Some(&problem)).await,
@@ -126,7 +126,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     let page = FormPage {
         draft,
         title,
-        error: error.map(|problem| message(problem).capitalized()),
+        error: error.map(message),
         denial: accepted.err().map(|problem| message(&problem)),
         commit: Commit::new(if shows_named { named } else { "" }, &known),
         pipeline: Pipeline::of(&Offers::new(context, caller, &draft.facts), listed, &known)
@@ -170,34 +170,10 @@ fn message(problem: &Problem) -> Phrase {
     Phrase::from(problem.message().to_owned()).without_ending(&['.'])
 }
 
-/// Returns the effects of the overrides in all clusters, each once.
-pub(super) fn consequences(previews: &[Preview]) -> Vec<&'static str> {
-    let mut all = Vec::new();
-    for consequence in previews
-        .iter()
-        .flat_map(|it| &it.command)
-        .flat_map(|it| &it.consequences)
-    {
-        if !all.contains(consequence) {
-            all.push(*consequence);
-        }
-    }
-    all
-}
-
 fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Commit) -> Vec<Group> {
     let mut alike: Vec<(&Preview, Vec<&str>)> = Vec::new();
     for preview in previews {
-        let is_like = |other: &Preview| {
-            let plans = other.plan().zip(preview.plan());
-            let codes = |it: &Preview| Vec::from_iter(it.blockers.iter().map(|blocker| blocker.code()));
-            other.effect == preview.effect
-                && codes(other) == codes(preview)
-                && other.problem.as_ref().map(Problem::message)
-                    == preview.problem.as_ref().map(Problem::message)
-                && plans.is_none_or(|(one, other)| one.is_like(other))
-        };
-        match alike.iter_mut().find(|(other, _)| is_like(other)) {
+        match alike.iter_mut().find(|(other, _)| other.is_like(preview)) {
             Some((_, names)) => names.push(&preview.cluster.name),
             None => alike.push((preview, vec![&preview.cluster.name])),
         }
@@ -231,7 +207,7 @@ fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Com
                 _ => format!("{}: {heading}", names.join(", ")),
             },
             commit: preview.commit().as_ref().map(&commit).unwrap_or_default(),
-            problem: preview.problem.as_ref().map(|it| message(it).capitalized()),
+            problem: preview.problem.as_ref().map(message),
             outline,
         }
     };

@@ -19,12 +19,12 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::draft::{Draft, Scope};
 use super::outcome;
-use super::page::{consequences, render};
-use super::preview::{Preview, previews};
+use super::page::render;
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
 use crate::server::{RequestContext, answer};
+use crate::supervisor::preview::{Preview, consequences};
 
 /// How often, and at which interval, a submission looks for the end of a queued action before it shows it as running.
 const LOOKS_MAX: usize = 50;
@@ -85,7 +85,7 @@ async fn submit_once(draft: &Draft) -> Response {
             Ok(request) => request,
             Err(problem) => return render(draft, &[], Some(&problem)).await,
         };
-        let previews = previews(draft, &request.action).await;
+        let previews = draft.previews(&request.action).await;
         if let Err(problem) = check(draft, &request, &previews) {
             return render(draft, &previews, Some(&problem)).await;
         }

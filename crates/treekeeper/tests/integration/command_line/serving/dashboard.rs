@@ -200,7 +200,7 @@ fn conflict_override_requires_admin_and_covers_only_reviewed_paths() {
     let form = dashboard.page("/orders/sync");
     fixture.session().set("/app/a", br#"{"n":8}"#);
     let changed = dashboard.user.post(&form, "");
-    assert!(changed.contains("The preview has changed"), "{changed}");
+    assert!(changed.contains("the preview has changed"), "{changed}");
     assert_eq!(fixture.session().json("/app")["n"], 7);
     assert_eq!(dashboard.submit(&changed)["state"], "succeeded");
     assert!(dashboard.page("/activity").contains("kind=order\">action "));

@@ -163,7 +163,7 @@ fn wrong_input_returns_the_form_with_it() {
         (
             "/orders/stop",
             "reason=++",
-            "A reason is required",
+            "a reason is required",
             "name=\"reason\"",
         ),
         ("/orders/heal", "path=app", "app", "name=\"path\" value=\"app\""),

@@ -1,4 +1,4 @@
-//! The dry run of a form's action in each cluster, and the state that its submission is bound to.
+//! The dry run of an action in each cluster, and the state that binds a later request to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,56 +9,64 @@ use tokio::time::timeout;
 use treekeeper_app::Problem;
 use treekeeper_app::promotion::grant::ruling;
 use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};
-use treekeeper_core::promotion::{CommitAction, Facts};
+use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Phrase, Revision, hex, phrase};
 use treekeeper_sync::action::{
-    Action, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,
+    Action, ActionKind, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,
 };
 use treekeeper_sync::gate::{Absence, Blocker};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::{Drift, Syncing};
 use treekeeper_sync::remedies::SyncCommand;
 
-use super::draft::{Draft, Scope};
-use crate::server::pages::form::Form;
-use crate::server::pages::{can_return_to, sentences, steps};
-use crate::supervisor::Cluster;
+use super::Cluster;
 
-/// How long a form waits for a cluster's holds, for the plan that follows an action, and for an action's own plan.
+/// How long a preview waits for a cluster's holds, for the plan that follows an action, and for an action's own plan.
 const READING_MAX: Duration = Duration::from_secs(3);
 const FOLLOWING_MAX: Duration = Duration::from_secs(8);
 const DRY_RUN_MAX: Duration = Duration::from_secs(25);
 /// The most dry runs in a row. An override can enlarge the plan, which may then need another one.
 const DRY_RUNS_MAX: usize = 4;
 
+/// An action that has not been requested yet.
+pub(crate) struct Proposal<'a> {
+    pub(crate) action: &'a Action,
+    /// The resolved request of an action on a commit in a fleet with stages.
+    pub(crate) on_commit: Option<&'a CommitRequest>,
+    pub(crate) facts: &'a Facts,
+    pub(crate) clusters: Vec<Arc<Cluster>>,
+    /// Whether the action is for a stage or for all clusters, even if that is only one.
+    pub(crate) is_of_several: bool,
+}
+
 /// The preview of an action in one cluster.
-pub(super) struct Preview {
-    pub(super) cluster: Arc<Cluster>,
-    pub(super) effect: Effect,
+pub(crate) struct Preview {
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) effect: Effect,
     /// The plan, as an [`Answer::Plan`].
-    pub(super) answer: Option<Arc<Answer>>,
+    pub(crate) answer: Option<Arc<Answer>>,
     /// Why there is no plan.
-    pub(super) problem: Option<Problem>,
+    pub(crate) problem: Option<Problem>,
     /// The blockers that remain, or that the overrides lift.
-    pub(super) blockers: Vec<Blocker>,
+    pub(crate) blockers: Vec<Blocker>,
     /// The holds that the action lifts, with their authors and reasons.
-    pub(super) lifted: Vec<Phrase>,
+    pub(crate) lifted: Vec<Phrase>,
     /// Why nothing is deployed yet, apart from the blockers.
-    pub(super) waits: Vec<Phrase>,
-    pub(super) warnings: Vec<Phrase>,
+    pub(crate) waits: Vec<Phrase>,
+    pub(crate) warnings: Vec<Phrase>,
     /// The commit and the overrides of a sync, a rollback or a heal that would be accepted.
-    pub(super) command: Option<SyncCommand>,
+    pub(crate) command: Option<SyncCommand>,
     /// `None` if the cluster cannot be read.
     reviewed: Option<Reviewed>,
 }
 
 /// The meaning of a preview's plan.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     Applied,
     Refused,
     DeployedNext,
@@ -68,22 +76,36 @@ pub(super) enum Effect {
     Unknown,
 }
 
-/// Returns the previews of all clusters of a form's scope; none for an action that only restricts.
-pub(super) async fn previews(draft: &Draft, action: &Action) -> Vec<Preview> {
-    if draft.form.only_restricts() {
-        return Vec::new();
+impl Proposal<'_> {
+    /// Returns the preview in each cluster.
+    pub(crate) async fn previews(&self) -> Vec<Preview> {
+        let retried = self.after_retry();
+        let mut reads = Vec::new();
+        for cluster in &self.clusters {
+            reads.push(Preview::read(self, retried.as_ref(), Arc::clone(cluster)));
+        }
+        join_all(reads).await
     }
-    let retried = after_retry(draft);
-    let preview = async |cluster| Preview::read(draft, action, retried.as_ref(), cluster).await;
-    let mut reads = Vec::new();
-    for cluster in draft.clusters() {
-        reads.push(preview(cluster));
+
+    /// Returns the facts of the stages as they would be after the action, if it is a retry.
+    fn after_retry(&self) -> Option<Facts> {
+        let request = self.on_commit.filter(|it| it.action == CommitAction::Retry)?;
+        let change = ruling(request, self.facts).ok()?;
+        let mut facts = self.facts.clone();
+        for cluster in &self.clusters {
+            let member = facts.members.iter_mut().find(|it| it.name == cluster.name)?;
+            if let Some(reading) = cluster.handle.snapshot().report.reading() {
+                let ledger = Arc::make_mut(&mut member.health.ledger);
+                ledger.apply(&cluster.name, &change, reading.cluster(), Timestamp::now());
+            }
+        }
+        Some(facts)
     }
-    join_all(reads).await
 }
 
 impl Preview {
-    async fn read(draft: &Draft, action: &Action, retried: Option<&Facts>, cluster: Arc<Cluster>) -> Preview {
+    async fn read(proposal: &Proposal<'_>, retried: Option<&Facts>, cluster: Arc<Cluster>) -> Preview {
+        let Proposal { action, facts, .. } = *proposal;
         let mut preview = Preview {
             cluster,
             effect: Effect::Unknown,
@@ -97,9 +119,9 @@ impl Preview {
             reviewed: None,
         };
         // Only a resume of several clusters also lifts the stop that the others store for an unreachable one.
-        if draft.form == Form::Resume && draft.scope != Scope::Cluster {
-            let member = draft.facts.member(&preview.cluster.name);
-            let stored = member.and_then(|member| draft.facts.stop_due(member));
+        if action.kind() == ActionKind::Resume && proposal.is_of_several {
+            let member = facts.member(&preview.cluster.name);
+            let stored = member.and_then(|member| facts.stop_due(member));
             preview
                 .lifted
                 .extend(stored.map(|stop| phrase!("stopped {}", stop.reported())));
@@ -115,11 +137,7 @@ impl Preview {
         let planned = if action.takes_lock() {
             timeout(DRY_RUN_MAX, preview.dry_run(action, &status)).await
         } else {
-            timeout(
-                FOLLOWING_MAX,
-                preview.plan_following(draft, action, retried, &status),
-            )
-            .await
+            timeout(FOLLOWING_MAX, preview.plan_following(proposal, retried, &status)).await
         };
         preview.problem = planned
             .unwrap_or_else(|_| Err(Problem::error("the plan was not ready in time")))
@@ -130,9 +148,9 @@ impl Preview {
             .iter()
             .filter(|hold| preview.lifts(action, hold));
         let rows = holds.filter_map(|hold| status.hold_row(hold));
-        let lifted = Vec::from_iter(rows.map(|row| phrase!("{} {}", row.label, sentences::hold(&row))));
+        let lifted = Vec::from_iter(rows.map(|row| phrase!("{} {}", row.label, row.sentence())));
         preview.lifted.extend(lifted);
-        preview.warnings.extend(steps::warning(action.kind(), &status));
+        preview.warnings.extend(warning(action.kind(), &status));
         preview.reviewed = status.reading().map(|reading| match preview.plan() {
             Some(plan) => plan.reviewed(reading.cluster()),
             None => Reviewed::of(reading.cluster(), String::new()),
@@ -192,7 +210,7 @@ impl Preview {
             let Some(found) = &command else {
                 break;
             };
-            if found.deployer == Deployer::Rollback && !can_return_to(status, found.commit.as_str()) {
+            if found.deployer == Deployer::Rollback && !status.can_return_to(found.commit.as_str()) {
                 return Err(Problem::refused(
                     "this commit has failed or was rejected; choose another one",
                 ));
@@ -209,12 +227,12 @@ impl Preview {
     /// Plans the sync or the heal that an action lets the daemon run.
     async fn plan_following(
         &mut self,
-        draft: &Draft,
-        action: &Action,
+        proposal: &Proposal<'_>,
         retried: Option<&Facts>,
         status: &ClusterStatus,
     ) -> Result<(), Problem> {
-        let answer = self.read_following(draft, action, retried).await?;
+        let action = proposal.action;
+        let answer = self.read_following(proposal, retried).await?;
         let plan = plan_of(&answer);
         let remaining = plan
             .blockers()
@@ -259,15 +277,14 @@ impl Preview {
 
     async fn read_following(
         &mut self,
-        draft: &Draft,
-        action: &Action,
+        proposal: &Proposal<'_>,
         retried: Option<&Facts>,
     ) -> Result<Arc<Answer>, Problem> {
         let reader = Arc::clone(&self.cluster.reader);
-        if let Action::Pause(PauseBody(Hold::Heal { path, .. })) = action {
+        if let Action::Pause(PauseBody(Hold::Heal { path, .. })) = proposal.action {
             return reader.read_anew(Query::Drift(path.clone())).await;
         }
-        if let Some(request) = &draft.on_commit {
+        if let Some(request) = proposal.on_commit {
             let next = retried.and_then(|facts| {
                 facts.sync_target(facts.member(&self.cluster.name)?, None, Timestamp::now())
             });
@@ -318,18 +335,18 @@ impl Preview {
         }
     }
 
-    pub(super) fn plan(&self) -> Option<&MaskedPlan> {
+    pub(crate) fn plan(&self) -> Option<&MaskedPlan> {
         self.answer.as_deref().map(plan_of)
     }
 
     /// Returns the commit of the plan.
-    pub(super) fn commit(&self) -> Option<Revision> {
+    pub(crate) fn commit(&self) -> Option<Revision> {
         self.plan()?.attempt().commit
     }
 
     /// Returns the name and the value of the field that binds a submission to this preview. The hosts' reports change
     /// all the time, and so are not part of it.
-    pub(super) fn binding(&self) -> (String, String) {
+    pub(crate) fn binding(&self) -> (String, String) {
         let lasting = self.blockers.iter().filter(|blocker| !blocker.is_of_hosts());
         let codes = Vec::from_iter(lasting.map(Blocker::code));
         let shown = serde_json::json!([
@@ -346,8 +363,18 @@ impl Preview {
         )
     }
 
+    /// Returns whether two clusters can share one preview.
+    pub(crate) fn is_like(&self, other: &Preview) -> bool {
+        let codes = |it: &Preview| Vec::from_iter(it.blockers.iter().map(Blocker::code));
+        let plans = self.plan().zip(other.plan());
+        self.effect == other.effect
+            && codes(self) == codes(other)
+            && self.problem.as_ref().map(Problem::message) == other.problem.as_ref().map(Problem::message)
+            && plans.is_none_or(|(one, other)| one.is_like(other))
+    }
+
     /// Returns whether the cluster was read.
-    pub(super) fn is_read(&self) -> bool {
+    pub(crate) fn is_read(&self) -> bool {
         self.reviewed.is_some()
     }
 
@@ -355,7 +382,7 @@ impl Preview {
     ///
     /// # Errors
     /// The cluster cannot be read, or the action would be refused.
-    pub(super) fn bound(&self, request: &ActionRequest) -> Result<ActionRequest, Problem> {
+    pub(crate) fn bound(&self, request: &ActionRequest) -> Result<ActionRequest, Problem> {
         let mut action = request.action.clone();
         match (&mut action, self.command.clone()) {
             (Action::Sync(sync), Some(command)) => {
@@ -382,6 +409,21 @@ impl Preview {
             ..request.clone()
         })
     }
+}
+
+/// Returns the effects of the overrides in all clusters, each once.
+pub(crate) fn consequences(previews: &[Preview]) -> Vec<&'static str> {
+    let mut all = Vec::new();
+    for consequence in previews
+        .iter()
+        .flat_map(|it| &it.command)
+        .flat_map(|it| &it.consequences)
+    {
+        if !all.contains(consequence) {
+            all.push(*consequence);
+        }
+    }
+    all
 }
 
 fn plan_of(answer: &Answer) -> &MaskedPlan {
@@ -429,7 +471,7 @@ fn ends(action: &Action, blocker: &Blocker, status: &ClusterStatus) -> bool {
         }
         (Action::Retry(retry), Blocker::Withheld(withheld)) => {
             blocker.code() == Code::FAILED_COMMIT
-                && (withheld.commit.has_id(&retry.commit) || can_return_to(status, withheld.commit.as_str()))
+                && (withheld.commit.has_id(&retry.commit) || status.can_return_to(withheld.commit.as_str()))
         }
         (_, Blocker::NotConverged { host: lagging, .. }) => Some(lagging) == host,
         (_, Blocker::Absent(Absence::Missing(missing))) => missing.iter().all(|it| Some(&it.name) == host),
@@ -437,24 +479,41 @@ fn ends(action: &Action, blocker: &Blocker, status: &ClusterStatus) -> bool {
     }
 }
 
-/// Returns the facts of the stages as they would be after the form's retry, if it is one.
-fn after_retry(draft: &Draft) -> Option<Facts> {
-    let request = draft
-        .on_commit
-        .as_ref()
-        .filter(|it| it.action == CommitAction::Retry)?;
-    let change = ruling(request, &draft.facts).ok()?;
-    let mut facts = draft.facts.clone();
-    for cluster in draft.clusters() {
-        let member = facts.members.iter_mut().find(|it| it.name == cluster.name)?;
-        if let Some(reading) = cluster.handle.snapshot().report.reading() {
-            Arc::make_mut(&mut member.health.ledger).apply(
-                &cluster.name,
-                &change,
-                reading.cluster(),
-                Timestamp::now(),
-            );
+/// Returns why an action would not have the expected effect on a cluster, as a sentence about it.
+fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Phrase> {
+    let failed = status
+        .failed_tree()
+        .map(|failed| phrase!("the failed commit {} ({})", failed.commit, failed.reason()));
+
+    let relapse = || {
+        if status.has(Kind::Reverted) {
+            return None;
         }
+        let Condition::RolledBack(verdict) = status.find(Kind::RolledBack)? else {
+            return None;
+        };
+        Some(phrase!(
+            "{} failed in this cluster; review the plan to make sure that the next sync does not \
+             reintroduce the failed change",
+            verdict.commit
+        ))
+    };
+
+    match action {
+        ActionKind::Resume if failed.is_none() => relapse(),
+        ActionKind::Resume if status.has(Kind::Stopped) => Some(phrase!(
+            "resuming keeps {} live; roll back instead, unless that commit is not the cause",
+            failed?
+        )),
+        ActionKind::Heal => Some(phrase!(
+            "healing overwrites any hotfix with the values of {}",
+            failed?
+        )),
+        ActionKind::Sync => Some(phrase!(
+            "{} is live; check that this plan fixes the failure",
+            failed?
+        )),
+        ActionKind::Unpin => relapse(),
+        _ => None,
     }
-    Some(facts)
 }

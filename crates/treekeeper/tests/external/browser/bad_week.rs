@@ -149,7 +149,7 @@ impl Week {
                 .has(&format!("a[aria-label='Roll back prod {bad:.12}']"))
         );
         self.open_form(&format!("Roll back prod {good:.12}"));
-        self.see("No changes");
+        self.see("Nothing to change");
         self.look("rollback");
         self.browser.click("input[name=confirmed]");
         self.submit("64 workers are too many");

@@ -40,6 +40,7 @@ impl Deployment<'_> {
         if options.mode != Mode::Apply
             && mode == OnDrift::Overwrite
             && options.held.paths.is_empty()
+            && options.reverts.is_none()
             && !is_rollback
         {
             return;

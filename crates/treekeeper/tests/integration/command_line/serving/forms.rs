@@ -225,3 +225,18 @@ fn each_cluster_has_its_own_outcome_during_an_outage() {
         "{stopped}"
     );
 }
+
+#[test]
+fn heal_of_a_path_shows_and_reverts_only_its_drift() {
+    let (fixture, _, _daemon, user) = served("");
+    fixture.run("pause --heal --until 1h --reason test").expect(0);
+    fixture.session().set("/app", br#"{"n":7}"#);
+    fixture.session().set("/app/other", br#"{"by":"hand"}"#);
+
+    let form = user.page("/orders/heal?path=/app/other");
+    assert!(form.contains("0 to create, 1 to change"), "{form}");
+    let outcome = user.outcome(&user.post(&form, ""));
+    assert!(outcome.contains(">done<"), "{outcome}");
+    assert_eq!(fixture.session().json("/app")["n"], 7);
+    assert!(!fixture.session().text("/app/other").contains("hand"));
+}

@@ -60,6 +60,8 @@ pub(crate) struct Preview {
     pub(crate) warnings: Vec<Phrase>,
     /// The commit and the overrides of a sync, a rollback or a heal that would be accepted.
     pub(crate) command: Option<SyncCommand>,
+    /// The host or the path of the action, which a user can edit after the preview.
+    subject: Option<String>,
     /// `None` if the cluster cannot be read.
     reviewed: Option<Reviewed>,
 }
@@ -116,6 +118,10 @@ impl Preview {
             waits: Vec::new(),
             warnings: Vec::new(),
             command: None,
+            subject: match action {
+                Action::Heal(heal) => heal.path.as_ref().map(ToString::to_string),
+                _ => host_of(action).cloned(),
+            },
             reviewed: None,
         };
         // Only a resume of several clusters also lifts the stop that the others store for an unreachable one.
@@ -350,6 +356,7 @@ impl Preview {
         let lasting = self.blockers.iter().filter(|blocker| !blocker.is_of_hosts());
         let codes = Vec::from_iter(lasting.map(Blocker::code));
         let shown = serde_json::json!([
+            self.subject,
             self.reviewed,
             self.commit(),
             self.lifted,
@@ -454,13 +461,17 @@ async fn current_status(cluster: &Cluster) -> Result<ClusterStatus, Problem> {
     }))
 }
 
-/// Returns whether an action removes the cause of a blocker.
-fn ends(action: &Action, blocker: &Blocker, status: &ClusterStatus) -> bool {
-    let host = match action {
+fn host_of(action: &Action) -> Option<&String> {
+    match action {
         Action::Drain(drain) => Some(&drain.host),
         Action::RemoveHost(removal) => Some(&removal.host),
         _ => None,
-    };
+    }
+}
+
+/// Returns whether an action removes the cause of a blocker.
+fn ends(action: &Action, blocker: &Blocker, status: &ClusterStatus) -> bool {
+    let host = host_of(action);
     match (action, blocker) {
         (Action::Resume(_), Blocker::Stopped { .. }) | (Action::Unpin, Blocker::Pinned { .. }) => true,
         // The stage's decision after the retry has chosen the commit.

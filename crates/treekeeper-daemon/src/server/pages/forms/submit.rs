@@ -129,9 +129,12 @@ fn check(draft: &Draft, request: &ActionRequest, previews: &[Preview]) -> Result
         (preview.is_read() || !preview.lifted.is_empty()) && draft.field(&name) != shown
     };
     if previews.iter().any(has_changed) {
-        return Err(Problem::refused(
-            "the preview has changed, so nothing was done; review it, and submit the form again",
-        ));
+        let had_preview = previews.iter().any(|it| !draft.field(&it.binding().0).is_empty());
+        return Err(Problem::refused(if had_preview {
+            "the preview has changed, so nothing was done; review it, and submit the form again"
+        } else {
+            "nothing was done yet; review the preview, and submit the form again"
+        }));
     }
     let confirmed = Vec::from_iter(draft.field("confirmed").split('|'));
     if !consequences(previews).iter().all(|it| confirmed.contains(it)) {

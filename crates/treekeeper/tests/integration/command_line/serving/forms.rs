@@ -240,3 +240,11 @@ fn heal_of_a_path_shows_and_reverts_only_its_drift() {
     assert_eq!(fixture.session().json("/app")["n"], 7);
     assert!(!fixture.session().text("/app/other").contains("hand"));
 }
+
+#[test]
+fn host_that_is_edited_after_the_preview_gets_its_own() {
+    let (_fixture, _, _daemon, user) = served("");
+    let response = user.post(&user.page("/orders/drain?host=web-1"), "host=web-2");
+    assert_eq!(status(&response), "409", "{response}");
+    assert!(response.contains("name=\"host\" value=\"web-2\""), "{response}");
+}

@@ -157,6 +157,15 @@ impl Preview {
         let lifted = Vec::from_iter(rows.map(|row| phrase!("{} {}", row.label, row.sentence())));
         preview.lifted.extend(lifted);
         preview.warnings.extend(warning(action.kind(), &status));
+        if action.kind() == ActionKind::Rollback
+            && preview
+                .commit()
+                .is_some_and(|it| !status.can_return_to(it.as_str()))
+        {
+            preview
+                .warnings
+                .push("this commit has failed, or was rolled back or rejected".into());
+        }
         preview.reviewed = status.reading().map(|reading| match preview.plan() {
             Some(plan) => plan.reviewed(reading.cluster()),
             None => Reviewed::of(reading.cluster(), String::new()),
@@ -213,13 +222,8 @@ impl Preview {
                 (_, Some(command)) if is_accepted => Some(command),
                 (_, Some(command)) => command.overriding(plan.blockers()),
             };
-            let Some(found) = &command else {
+            if command.is_none() {
                 break;
-            };
-            if found.deployer == Deployer::Rollback && !status.can_return_to(found.commit.as_str()) {
-                return Err(Problem::refused(
-                    "this commit has failed or was rejected; choose another one",
-                ));
             }
             if is_accepted && plan.is_dry_run() {
                 self.effect = Effect::Applied;

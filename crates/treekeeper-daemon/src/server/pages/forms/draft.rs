@@ -5,7 +5,9 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use treekeeper_app::Problem;
 use treekeeper_app::duration::until;
-use treekeeper_app::promotion::grant::{UnresolvedCommitRequest, idle_promotion, ruling, stage_named};
+use treekeeper_app::promotion::grant::{
+    UnresolvedCommitRequest, check_commit_id, commit_named, idle_promotion, ruling, stage_named,
+};
 use treekeeper_core::promotion::{CommitRequest, Facts};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{Action, ActionRequest};
@@ -216,6 +218,10 @@ impl Draft {
             Form::Unpause => json!({ "what": self.paused(), "path": path, "until": "0s" }),
             Form::Rollback if self.target().is_empty() => return Err(Problem::usage("choose a commit")),
             Form::Rollback => {
+                // A number of deployments could take each cluster to another commit.
+                if self.scope != Scope::Cluster {
+                    check_commit_id(self.target())?;
+                }
                 json!({ "target": self.target(), "prune_roots": self.field("prune_roots") == "true" })
             }
             Form::Heal => json!({ "path": path }),
@@ -292,8 +298,7 @@ impl Draft {
             return Ok(());
         }
 
-        // A number of deployments could take each cluster to another commit.
-        let commit = treekeeper_app::promotion::grant::commit_named(&self.facts, &rollback.target)?;
+        let commit = commit_named(&self.facts, &rollback.target)?;
         if self
             .stage()
             .is_some_and(|stage| !self.facts.can_roll_back(stage, &commit))

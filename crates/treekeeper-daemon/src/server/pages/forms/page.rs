@@ -83,7 +83,9 @@ pub(crate) async fn show_form(
     match draft.request() {
         Ok(request) => render(&draft, &draft.previews(&request.action).await, None).await,
         // A field that the link leaves open is still to be filled in.
-        Err(_) if draft.field("path").is_empty() => render(&draft, &[], None).await,
+        Err(_) if draft.field("path").is_empty() && draft.target().is_empty() => {
+            render(&draft, &[], None).await
+        }
         Err(problem) => render(&draft, &[], Some(&problem)).await,
     }
 }

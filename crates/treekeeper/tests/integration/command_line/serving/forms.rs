@@ -248,3 +248,11 @@ fn host_that_is_edited_after_the_preview_gets_its_own() {
     assert_eq!(status(&response), "409", "{response}");
     assert!(response.contains("name=\"host\" value=\"web-2\""), "{response}");
 }
+
+#[test]
+fn several_clusters_roll_back_only_to_a_named_commit() {
+    let (_fixture, _, _daemon, user) = served("");
+    let form = user.page("/fleet/rollback?target=1");
+    assert!(form.contains("is not a commit id"), "{form}");
+    assert!(!form.contains("name=\"reason\""), "{form}");
+}

@@ -175,6 +175,12 @@ impl MaskedPlan {
         }
     }
 
+    /// Returns whether an error, such as an invalid file, has prevented the plan.
+    pub fn has_error(&self) -> bool {
+        let outcome = &self.receipt.outcome;
+        self.receipt.plan.is_none() && !outcome.is_success() && !matches!(outcome, Outcome::Refused(_))
+    }
+
     /// Returns the blockers that refuse the plan, or would refuse it.
     pub fn blockers(&self) -> &[Blocker] {
         match &self.receipt.outcome {

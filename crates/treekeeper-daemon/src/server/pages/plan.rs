@@ -83,8 +83,9 @@ impl Outline {
 
         let mut reasons = Reason::of(plan.blockers());
 
-        // Without blockers, show why the operation ended, for example with an error.
-        if reasons.is_empty() {
+        // An error remains when the blockers are gone.
+        if reasons.is_empty() || plan.has_error() {
+            reasons.clear();
             let code = ending.codes.first().map_or("", |code| code.as_str());
             reasons.extend(ending.reasons.into_iter().map(|text| Reason {
                 code,
@@ -125,8 +126,8 @@ impl Outline {
     }
 
     /// Returns the outline for a form, which knows the blockers after its action and has the warnings at its button.
-    pub(super) fn in_form(mut self, blockers: &[Blocker]) -> Outline {
-        if self.is_planned || !blockers.is_empty() {
+    pub(super) fn in_form(mut self, plan: &MaskedPlan, blockers: &[Blocker]) -> Outline {
+        if !plan.has_error() {
             self.reasons = Reason::of(blockers);
         }
         self.remedies.clear();

@@ -108,7 +108,9 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
         _ => form.title(),
     };
     let permitted = draft.permits(action.map_or(form.kind().role(), Action::role));
-    let accepted = permitted.and_then(|()| action.map_or(Ok(()), |action| draft.check_stages(action)));
+    let by_stages = action.map_or(Ok(()), |action| draft.check_stages(action));
+    // Nothing follows from an action that the stages refuse.
+    let previews = if by_stages.is_ok() { previews } else { &[] };
     let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
     let frame = Frame::new(context, caller, part, title);
 
@@ -129,7 +131,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
         draft,
         title,
         error: error.map(message),
-        denial: accepted.err().map(|problem| message(&problem)),
+        denial: permitted.and(by_stages).err().map(|problem| message(&problem)),
         commit: Commit::new(if shows_named { named } else { "" }, &known),
         pipeline: Pipeline::of(&Offers::new(context, caller, &draft.facts), listed, &known)
             .up_to(draft.stage_name().unwrap_or_default()),
@@ -192,7 +194,7 @@ fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Com
                 root: draft.field("root"),
                 from: draft.field("from").parse().unwrap_or_default(),
             };
-            outline = Some(Outline::of(plan, places, range).in_form(&preview.blockers));
+            outline = Some(Outline::of(plan, places, range).in_form(plan, &preview.blockers));
         }
         let heading = match preview.effect {
             Effect::Applied => "Changes",

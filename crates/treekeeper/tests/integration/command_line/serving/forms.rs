@@ -256,3 +256,14 @@ fn several_clusters_roll_back_only_to_a_named_commit() {
     assert!(form.contains("is not a commit id"), "{form}");
     assert!(!form.contains("name=\"reason\""), "{form}");
 }
+
+#[test]
+fn stop_does_not_hide_an_invalid_commit() {
+    let (fixture, _, _daemon, user) = served("");
+    fixture.run("stop --reason test").expect(0);
+    fixture.commit_tree("/app\n  n = = 3\n");
+    for address in ["/orders/resume", "/orders/sync", "/plan"] {
+        let page = user.page(address);
+        assert!(page.contains("TK0201"), "{address}: {page}");
+    }
+}

@@ -184,9 +184,18 @@
   channel.addEventListener("message", ({ data }) => hear(data));
   for (const part of all("[data-live]")) sent.set(part, part.innerHTML);
   dress(document);
-  // The command of a form follows the choice of its clusters.
-  document.getElementById("stage")?.addEventListener("change", ({ target }) => {
-    document.getElementById("command").textContent = target.selectedOptions[0].dataset.command;
+  // The command of a form follows its fields. It is hidden until the server has spelled it.
+  let spelling = null;
+  document.querySelector(".order form[method=post]")?.addEventListener("change", async ({ target }) => {
+    const command = document.getElementById("command");
+    if (!command || ["reason", "confirmed"].includes(target.name)) return;
+    spelling?.abort();
+    const { signal } = (spelling = new AbortController());
+    command.closest("p").hidden = true;
+    const address = `${target.form.action}?${new URLSearchParams(new FormData(target.form))}`;
+    const page = await fetch(address, { signal }).then((answer) => answer.text(), () => "");
+    command.textContent = new DOMParser().parseFromString(page, "text/html").getElementById("command")?.textContent;
+    command.closest("p").hidden = !command.textContent;
   });
   setInterval(date, 15000);
   // Who has not logged in learns nothing.

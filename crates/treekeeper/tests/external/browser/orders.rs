@@ -31,6 +31,10 @@ fn admin_can_run_actions_from_the_dashboard() {
     assert!(site.session.text("/hosts").contains(&first));
 
     browser.open(&site.url("/orders/pause"));
+    browser.click("#until option[value='8h']");
+    wait("the command of the choice", || {
+        browser.text().contains("--sync --until 8h")
+    });
     browser.fill("#reason", "a move");
     send(&browser, "Automatic syncs are paused until");
     let second = site.repository.commit(&[(

@@ -50,8 +50,8 @@ struct FormPage<'a> {
     groups: Vec<Group>,
     /// The fields that the user does not edit.
     hidden: Vec<(String, String)>,
-    /// The value, the label and the command of each scope that can be chosen.
-    scopes: Vec<(String, String, String)>,
+    /// The value and the label of each scope that can be chosen.
+    scopes: Vec<(String, String)>,
     lifted: Vec<Phrase>,
     warnings: Vec<Phrase>,
     /// The effects of the overrides, which the user must confirm.
@@ -141,7 +141,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
         scopes: draft
             .scopes()
             .into_iter()
-            .map(|scope| choice(draft, &frame, scope))
+            .map(|scope| choice(draft, scope))
             .collect(),
         lifted: sentences::by_cluster(
             previews
@@ -300,14 +300,13 @@ fn admitted(draft: &Draft) -> Vec<Revision> {
     }
 }
 
-fn choice(draft: &Draft, frame: &Frame, scope: Scope) -> (String, String, String) {
-    let command = frame.command(&in_scope(draft, scope, CommandLine::new("stop")));
+fn choice(draft: &Draft, scope: Scope) -> (String, String) {
     match scope {
         Scope::Stage(stage) => {
             let name = &draft.facts.stages[stage].name;
-            (name.clone(), format!("Stage {name}"), command)
+            (name.clone(), format!("Stage {name}"))
         }
-        _ => (ALL.to_owned(), "All clusters".to_owned(), command),
+        _ => (ALL.to_owned(), "All clusters".to_owned()),
     }
 }
 
@@ -331,11 +330,7 @@ fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&S
     };
     if let Some(line) = line {
         let is_complete = draft.on_commit.is_some();
-        return frame.command(&if is_complete {
-            line
-        } else {
-            in_scope(draft, draft.scope, line)
-        });
+        return frame.command(&if is_complete { line } else { in_scope(draft, line) });
     }
 
     let context = &draft.context;
@@ -357,8 +352,8 @@ fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&S
     call
 }
 
-fn in_scope(draft: &Draft, scope: Scope, line: CommandLine) -> CommandLine {
-    let line = match scope {
+fn in_scope(draft: &Draft, line: CommandLine) -> CommandLine {
+    let line = match draft.scope {
         Scope::Cluster => line,
         Scope::Stage(stage) => line.with("--stage").with(&draft.facts.stages[stage].name),
         Scope::All => line.with("--all"),

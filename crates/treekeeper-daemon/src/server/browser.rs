@@ -68,14 +68,18 @@ pub(super) fn is_from_here(headers: &HeaderMap, host: &str) -> bool {
     origin.is_some_and(|origin| origin.eq_ignore_ascii_case(host))
 }
 
-/// Returns the values of the login cookies. Browsers also send those of other daemons on the same host.
-pub(super) fn sessions(headers: &HeaderMap) -> impl Iterator<Item = &str> {
-    cookies(headers, COOKIE_NAME)
+/// Returns the values of the login cookies, that of `site` first. Browsers also send those of other daemons on the same
+/// host.
+pub(super) fn sessions<'a>(headers: &'a HeaderMap, site: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let own = ending(site);
+    let mut found = Vec::from_iter(cookies(headers, COOKIE_NAME));
+    found.sort_by_key(|(ending, _)| *ending != own);
+    found.into_iter().map(|(_, value)| value)
 }
 
 /// Returns the values of the cookies of sign-ins that wait for their provider.
 pub(super) fn pending(headers: &HeaderMap) -> impl Iterator<Item = &str> {
-    cookies(headers, PENDING_NAME)
+    cookies(headers, PENDING_NAME).map(|(_, value)| value)
 }
 
 /// Returns the header that sets the cookie of a pending sign-in, which the provider's redirect must bring back. Its
@@ -84,7 +88,8 @@ pub(super) fn pending_cookie(state: &str, value: &str, seconds: u64) -> String {
     format!("{PENDING_NAME}-{state:.1}={value}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Lax")
 }
 
-fn cookies<'a>(headers: &'a HeaderMap, prefix: &'static str) -> impl Iterator<Item = &'a str> {
+/// Returns the rest of the name, and the value, of each cookie with this prefix.
+fn cookies<'a>(headers: &'a HeaderMap, prefix: &'static str) -> impl Iterator<Item = (&'a str, &'a str)> {
     let lines = headers.get_all(COOKIE).iter();
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let ours = pairs.filter_map(move |pair| {
@@ -94,14 +99,19 @@ fn cookies<'a>(headers: &'a HeaderMap, prefix: &'static str) -> impl Iterator<It
             .strip_prefix(prefix)?
             .split_once('=')
     });
-    ours.map(|(_, value)| value).take(COOKIES_MAX)
+    ours.take(COOKIES_MAX)
 }
 
 /// Returns the header that sets a login cookie; 0 seconds deletes it. Browsers store cookies by host name alone, so
 /// `site` distinguishes daemons.
 pub(super) fn cookie(site: &str, session: &str, seconds: u64) -> String {
-    let site = hex(&Sha256::digest(site)[..4]);
-    format!("{COOKIE_NAME}-{site}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
+    let ending = ending(site);
+    format!("{COOKIE_NAME}{ending}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
+}
+
+/// Returns the end of the name of a site's login cookie.
+fn ending(site: &str) -> String {
+    format!("-{}", hex(&Sha256::digest(site)[..4]))
 }
 
 /// Returns the value of a header as text, if the header occurs exactly once.
@@ -123,6 +133,14 @@ mod tests {
             headers.append(*name, value.parse().unwrap());
         }
         headers
+    }
+
+    #[test]
+    fn own_login_comes_before_that_of_another_daemon() {
+        let pair = |site, session| cookie(site, session, 1).split(';').next().unwrap().to_owned();
+        let line = format!("{}; {}", pair("other", "ada"), pair("own", "dan"));
+        let headers = headers(&[("cookie", &line)]);
+        assert_eq!(Vec::from_iter(sessions(&headers, "own")), ["dan", "ada"]);
     }
 
     #[test]
@@ -212,7 +230,11 @@ mod tests {
 
     #[test]
     fn session_cookie_is_found_among_other_cookies() {
-        let found = |line: &str| sessions(&headers(&[("cookie", line)])).next().map(str::to_owned);
+        let found = |line: &str| {
+            sessions(&headers(&[("cookie", line)]), "site")
+                .next()
+                .map(str::to_owned)
+        };
         assert_eq!(found("a=b; __Host-treekeeper=x=y; c"), Some("x=y".to_owned()));
         assert_eq!(found("treekeeper=x; a__Host-treekeeper=y"), None);
         let set = cookie("site", "x", 60);

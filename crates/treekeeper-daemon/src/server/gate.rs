@@ -440,9 +440,10 @@ fn permitted(
 impl RequestContext {
     /// Returns the valid logins among the cookies of a request.
     pub(super) fn logins(&self, headers: &HeaderMap) -> Vec<Login> {
+        let site = super::login::identity(self, headers);
         let server_config = self.server_config.borrow();
         let now = Timestamp::now().as_second();
-        let logins = browser::sessions(headers).filter_map(|cookie| {
+        let logins = browser::sessions(headers, &site).filter_map(|cookie| {
             let signed_on = || sessions::open_holder(cookie, server_config.oidc.as_deref()?, now);
             sessions::open(cookie, &server_config.tokens, now).or_else(signed_on)
         });

@@ -49,7 +49,8 @@ impl Rejection {
         )
     }
 
-    pub(super) fn is_withdrawal(&self) -> bool {
+    /// Returns whether an operator has rejected the commit.
+    pub fn is_withdrawal(&self) -> bool {
         matches!(self.cause, Cause::Withdrawn { .. })
     }
 

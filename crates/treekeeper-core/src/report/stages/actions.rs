@@ -126,6 +126,15 @@ impl<'a> StageActions<'a> {
                 .any(|action| names_commit(action) && action.kind() == *kind)
         });
 
+        // An operator's rejection is no cluster's next step, but must be reversible.
+        let rejection = self
+            .view
+            .as_ref()
+            .and_then(|view| self.facts.rejection(view.index, commit));
+        if rejection.is_some_and(|it| it.is_withdrawal()) && !kinds.contains(&ActionKind::Retry) {
+            kinds.push(ActionKind::Retry);
+        }
+
         let has_failed =
             (0..self.facts.stages.len()).any(|stage| self.facts.rejection(stage, commit).is_some());
         if matches!(progress.state, CommitState::Waiting | CommitState::Blocked)

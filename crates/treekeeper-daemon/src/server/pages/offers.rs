@@ -2,7 +2,7 @@
 
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::StageActions;
-use treekeeper_core::report::progress::{CommitProgress, StageProgress};
+use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::Revision;
 use treekeeper_sync::access::Role;
@@ -120,7 +120,13 @@ impl<'a> Offers<'a> {
 
     /// Returns the rejection of a commit that is still being promoted, in the first stage that the caller may act in.
     pub(super) fn of_commit(&self, progress: &CommitProgress) -> Option<Offer> {
-        if !progress.is_moving() {
+        // A commit that has passed the caller's stages may still be on its way to the others.
+        let may_move_on = self.facts.shown_stages().count() < self.facts.stages.len()
+            && progress
+                .stages
+                .iter()
+                .all(|stage| stage.state == CommitState::Passed);
+        if !progress.is_moving() && !may_move_on {
             return None;
         }
 

@@ -63,8 +63,6 @@ pub(super) struct Reason {
 /// A plan for display: its summary, blockers, warnings and changes.
 pub(super) struct Outline {
     pub(super) summary: String,
-    /// Whether there is a plan at all.
-    pub(super) is_planned: bool,
     /// Whether nothing would be written.
     pub(super) is_empty: bool,
     /// The reasons why the plan cannot be applied now.
@@ -79,7 +77,6 @@ impl Outline {
     /// Returns the outline of a plan; for drift, it includes the last write of each znode.
     pub(super) fn of(plan: &MaskedPlan, places: &SourceLines, part: ChangeRange<'_>) -> Outline {
         let ending = plan.ending();
-        let summary = plan.summary();
 
         let mut reasons = Reason::of(plan.blockers());
 
@@ -95,8 +92,7 @@ impl Outline {
         }
 
         Outline {
-            is_planned: summary.is_some(),
-            summary: summary.unwrap_or_else(|| "There is no plan.".to_owned()),
+            summary: plan.summary().unwrap_or_else(|| "There is no plan.".to_owned()),
             is_empty: plan.count() == 0,
             reasons,
             remedies: plan

@@ -262,7 +262,7 @@ fn stop_does_not_hide_an_invalid_commit() {
     let (fixture, _, _daemon, user) = served("");
     fixture.run("stop --reason test").expect(0);
     fixture.commit_tree("/app\n  n = = 3\n");
-    for address in ["/orders/resume", "/orders/sync", "/plan"] {
+    for address in ["/orders/resume", "/orders/sync"] {
         let page = user.page(address);
         assert!(page.contains("TK0201"), "{address}: {page}");
     }

@@ -438,7 +438,14 @@ fn limited_token_cannot_reject_a_commit_that_a_later_stage_has_taken() {
         prod,
     } = &fleet;
     let unwanted = fleet.pass_dev("unwanted");
+    let offers = |token, address: &str| fleet.send(token, "GET /fleet", "").1.contains(address);
+    wait("the Reject button", || {
+        offers(dev, &format!("/fleet/reject?stage=dev&#38;commit={unwanted}"))
+    });
     fleet.expect(dev, &format!("reject {unwanted} --stage dev"), 0);
+    wait("the Retry button", || {
+        offers(root, &format!("/fleet/retry?commit={unwanted}"))
+    });
 
     // A retry lifts no rejection of another stage.
     fleet.expect(prod, &format!("reject {unwanted} --stage prod"), 0);

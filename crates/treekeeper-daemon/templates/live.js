@@ -14,6 +14,7 @@
   // The server's clock may be ahead of the browser's.
   const SKEW_SECONDS = 5;
   const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+  const parse = async (answer) => new DOMParser().parseFromString(await answer.text(), "text/html");
   const news = document.getElementById("news");
   const channel = new BroadcastChannel(CHANNEL);
   let stop = null;
@@ -100,7 +101,7 @@
         const answer = await fetch(location.href, { headers: { Accept: "text/html" } });
         if (answer.redirected || answer.status === 401) return tell({ over: true });
         if (!answer.ok) return;
-        const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+        const page = await parse(answer);
         if (Date.now() < pressedUntil) return renew([...asked]);
         for (const part of parts) {
           const fresh = page.getElementById(part.id);
@@ -184,19 +185,17 @@
   channel.addEventListener("message", ({ data }) => hear(data));
   for (const part of all("[data-live]")) sent.set(part, part.innerHTML);
   dress(document);
-  // The command of a form follows its fields. It is hidden until the server has spelled it.
-  let spelling = null;
-  document.querySelector(".order form[method=post]")?.addEventListener("change", async ({ target }) => {
+  // The command of a form follows its fields.
+  let chosen = null;
+  async function respell({ target: { form } }) {
     const command = document.getElementById("command");
-    if (!command || ["reason", "confirmed"].includes(target.name)) return;
-    spelling?.abort();
-    const { signal } = (spelling = new AbortController());
-    command.closest("p").hidden = true;
-    const address = `${target.form.action}?${new URLSearchParams(new FormData(target.form))}`;
-    const page = await fetch(address, { signal }).then((answer) => answer.text(), () => "");
-    command.textContent = new DOMParser().parseFromString(page, "text/html").getElementById("command")?.textContent;
-    command.closest("p").hidden = !command.textContent;
-  });
+    if (!command) return;
+    command.textContent = "";
+    const address = (chosen = `${form.action}?${new URLSearchParams(new FormData(form))}`);
+    const page = await parse(await fetch(address));
+    if (address === chosen) command.textContent = page.getElementById("command")?.textContent;
+  }
+  for (const field of all(".order :is(select, #path, #host)")) field.addEventListener("change", respell);
   setInterval(date, 15000);
   // Who has not logged in learns nothing.
   if (!document.querySelector("[data-live]")) return;

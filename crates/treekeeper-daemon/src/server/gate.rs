@@ -438,9 +438,15 @@ fn permitted(
 }
 
 impl RequestContext {
+    /// Returns the string that distinguishes this daemon from others that a browser reaches by the same host name.
+    pub(super) fn identity(&self, headers: &HeaderMap) -> String {
+        let title = &self.server_config.borrow().title;
+        format!("{:?}{} {title}", headers.get(header::HOST), self.prefix.base)
+    }
+
     /// Returns the valid logins among the cookies of a request.
     pub(super) fn logins(&self, headers: &HeaderMap) -> Vec<Login> {
-        let site = super::login::identity(self, headers);
+        let site = self.identity(headers);
         let server_config = self.server_config.borrow();
         let now = Timestamp::now().as_second();
         let logins = browser::sessions(headers, &site).filter_map(|cookie| {

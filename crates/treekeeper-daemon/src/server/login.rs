@@ -83,7 +83,7 @@ pub(super) async fn begin(
     let Some(session) = sessions::seal(token, Timestamp::now().as_second()) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
-    let cookie = browser::cookie(&identity(&context, &headers), &session, SESSION_MAX.as_secs());
+    let cookie = browser::cookie(&context.identity(&headers), &session, SESSION_MAX.as_secs());
     ([(header::SET_COOKIE, cookie)], Redirect::to(next(&fields))).into_response()
 }
 
@@ -110,18 +110,8 @@ pub(super) async fn end(Extension(context): Extension<Arc<RequestContext>>, head
             .map(|login| handle.log_out(login.id)),
     )
     .await;
-    let cookie = browser::cookie(&identity(&context, &headers), "", 0);
+    let cookie = browser::cookie(&context.identity(&headers), "", 0);
     ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
-}
-
-/// Returns the string that distinguishes this daemon from others that a browser reaches by the same host name.
-pub(super) fn identity(context: &RequestContext, headers: &HeaderMap) -> String {
-    format!(
-        "{:?}{} {}",
-        headers.get(header::HOST),
-        context.prefix.base,
-        context.server_config.borrow().title
-    )
 }
 
 /// Returns the sign-in page with an error.

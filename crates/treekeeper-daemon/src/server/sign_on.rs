@@ -129,11 +129,7 @@ pub(super) async fn callback(
         }
     };
 
-    let cookie = browser::cookie(
-        &login::identity(&context, &headers),
-        &session,
-        SESSION_MAX.as_secs(),
-    );
+    let cookie = browser::cookie(&context.identity(&headers), &session, SESSION_MAX.as_secs());
     // Continue from a page of our own: browsers do not send a `SameSite=Strict` cookie along a chain of
     // redirects that began on another site.
     let onward = (

@@ -94,7 +94,7 @@ fn sync_from_the_plan_page_deploys_only_the_reviewed_commit() {
     };
     let link = format!("/orders/sync?commit={reviewed}");
     wait("the plan", || send("GET /plan", "").contains(&link));
-    assert!(send(&format!("GET {link}"), "").contains(&format!("name=\"commit\" value=\"{reviewed}\"")));
+    assert!(send(&format!("GET {link}"), "").contains("n = 1 -&#62; 2"));
     let unseen = push(3);
     for (action, which) in [("sync", "newest"), ("heal", "deployed")] {
         send(

@@ -6,6 +6,7 @@ use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::solr_mock::Shop;
+use crate::support::forms::User;
 use crate::support::requests::request;
 
 const FINDING: &str = "price: Int -> Float. shop holds this field, so Solr would misread the old values and return wrong results.";
@@ -167,9 +168,13 @@ fn daemon_checks_the_schema_once_and_accepts_an_admin_override() {
         page.contains(">Allow reindex") && page.contains("shop holds this field"),
         "{page}"
     );
-    let form = format!("commit={next}&allow_reindex=shop");
-    assert!(send(&format!("GET /orders/sync?{form}"), "").contains("--allow-reindex shop"));
-    send("POST /orders/sync", &form);
+    let user = User {
+        address: address.clone(),
+        token: token.trim().to_owned(),
+    };
+    let form = user.page(&format!("/orders/sync?commit={next}"));
+    assert!(form.contains("--allow-reindex shop"), "{form}");
+    user.post(&form, "");
     wait("the commit", || shop.version() == next.as_str());
 }
 

@@ -109,8 +109,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     };
     let permitted = draft.permits(action.map_or(form.kind().role(), Action::role));
     let by_stages = action.map_or(Ok(()), |action| draft.check_stages(action));
-    // Nothing follows from an action that the stages refuse.
-    let previews = if by_stages.is_ok() { previews } else { &[] };
+    let is_refused = by_stages.is_err();
     let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
     let frame = Frame::new(context, caller, part, title);
 
@@ -136,7 +135,9 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
         pipeline: Pipeline::of(&Offers::new(context, caller, &draft.facts), listed, &known)
             .up_to(draft.stage_name().unwrap_or_default()),
         unlisted: admitted.len() - listed.len(),
-        groups: groups(draft, previews, |commit| Commit::new(commit.as_str(), &known)),
+        groups: groups(draft, previews, is_refused, |commit| {
+            Commit::new(commit.as_str(), &known)
+        }),
         hidden: hidden(draft, previews),
         scopes: draft
             .scopes()
@@ -174,7 +175,13 @@ fn message(problem: &Problem) -> Phrase {
     Phrase::from(problem.message().to_owned()).without_ending(&['.'])
 }
 
-fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Commit) -> Vec<Group> {
+/// Groups equal previews. If the stages refuse the action, a plan is shown only for review.
+fn groups(
+    draft: &Draft,
+    previews: &[Preview],
+    is_refused: bool,
+    commit: impl Fn(&Revision) -> Commit,
+) -> Vec<Group> {
     let mut alike: Vec<(&Preview, Vec<&str>)> = Vec::new();
     for preview in previews {
         match alike.iter_mut().find(|(other, _)| other.is_like(preview)) {
@@ -197,6 +204,7 @@ fn groups(draft: &Draft, previews: &[Preview], commit: impl Fn(&Revision) -> Com
             outline = Some(Outline::of(plan, places, range).in_form(plan, &preview.blockers));
         }
         let heading = match preview.effect {
+            Effect::Applied | Effect::DeployedNext if is_refused => "Would be refused",
             Effect::Applied => "Changes",
             Effect::Refused => "Would be refused",
             Effect::DeployedNext => "Deployed next",

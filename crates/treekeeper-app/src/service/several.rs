@@ -78,15 +78,14 @@ impl FleetAction {
         let unknown = Problem::unknown(
             "the cluster did not confirm the action before the timeout; the action may still run",
         );
-        let open = |(name, request): (&String, &ActionRequest)| ClusterAction {
-            name: name.clone(),
-            action: AuditEntry::of(id, Timestamp::now(), request)
-                .concluded(&(&unknown).into(), Timestamp::now()),
-        };
-        let report = FleetActionReport {
-            clusters: targets.iter().map(open).collect(),
-            ..FleetActionReport::default()
-        };
+        let mut report = FleetActionReport::default();
+        for (name, request) in &targets {
+            let entry = AuditEntry::of(id, Timestamp::now(), request);
+            report.clusters.push(ClusterAction {
+                name: name.clone(),
+                action: entry.concluded(&(&unknown).into(), Timestamp::now()),
+            });
+        }
         FleetAction {
             id: id.to_owned(),
             request,

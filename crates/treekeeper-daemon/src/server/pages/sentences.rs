@@ -75,15 +75,17 @@ pub(super) fn by_cluster<'a>(clusters: impl ExactSizeIterator<Item = (&'a str, V
             }
         }
     }
-    let named = |(sentence, names): (Phrase, Vec<&str>)| {
+
+    let mut named = Vec::new();
+    for (sentence, names) in found {
         let sentence = sentence.without_ending(&['.']);
         if is_alone {
-            sentence
+            named.push(sentence);
         } else {
-            phrase!("in {}, {}", listed(&names, NAMED_MAX), sentence)
+            named.push(phrase!("in {}, {}", listed(&names, NAMED_MAX), sentence));
         }
-    };
-    found.into_iter().map(named).collect()
+    }
+    named
 }
 
 /// Returns a sentence without its times.

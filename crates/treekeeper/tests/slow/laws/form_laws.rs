@@ -1,5 +1,5 @@
-//! Whatever happens between the preview of a form and its submission, either nothing is written or exactly what was
-//! shown, and no hold is lifted that was not shown.
+//! A submitted form writes exactly what its preview showed, or nothing, even if the cluster has changed in between.
+//! It lifts only the holds that it showed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -53,7 +53,8 @@ impl Draft {
     pub(super) async fn new(
         context: Arc<RequestContext>,
         caller: Caller,
-        (form, place): (Form, Place),
+        form: Form,
+        place: Place,
         encoded: &str,
     ) -> Result<Draft, Problem> {
         let mut draft = Draft {

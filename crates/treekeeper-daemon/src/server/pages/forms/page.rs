@@ -71,12 +71,12 @@ struct Group {
 
 /// Returns a form with its preview.
 pub(crate) async fn show_form(
-    Extension(route): Extension<(Form, Place)>,
+    Extension((form, place)): Extension<(Form, Place)>,
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
 ) -> Response {
-    let draft = match Draft::new(context, caller, route, &query.unwrap_or_default()).await {
+    let draft = match Draft::new(context, caller, form, place, &query.unwrap_or_default()).await {
         Ok(draft) => draft,
         Err(problem) => return answer::problem(&problem),
     };
@@ -192,7 +192,8 @@ fn groups(
 
     let page = draft.address();
     let parameters = INPUTS.map(|name| (name, draft.field(name)));
-    let group = |(preview, names): (&Preview, Vec<&str>)| {
+    let mut groups = Vec::new();
+    for (preview, names) in alike {
         let mut outline = None;
         if let Some(Answer::Plan(plan, places)) = preview.answer.as_deref() {
             let range = ChangeRange {
@@ -213,7 +214,7 @@ fn groups(
             Effect::Nothing => "Nothing to deploy: the newest commit is deployed",
             Effect::Unknown => "No preview",
         };
-        Group {
+        groups.push(Group {
             heading: match draft.scope {
                 Scope::Cluster => heading.to_owned(),
                 _ => format!("{}: {heading}", names.join(", ")),
@@ -221,9 +222,9 @@ fn groups(
             commit: preview.commit().as_ref().map(&commit).unwrap_or_default(),
             problem: preview.problem.as_ref().map(message),
             outline,
-        }
-    };
-    alike.into_iter().map(group).collect()
+        });
+    }
+    groups
 }
 
 /// Returns the fields that name the action's subject, and those that bind it to the previews.

@@ -48,14 +48,14 @@ impl Submissions {
 
 /// Runs the action of a form and redirects to its outcome, or returns the form with the reason why nothing ran.
 pub(crate) async fn submit(
-    Extension(route): Extension<(Form, Place)>,
+    Extension((form, place)): Extension<(Form, Place)>,
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     body: String,
 ) -> Response {
     // A browser abandons its request on a second click, which must not interrupt the first submission.
     let submitted = tokio::spawn(async move {
-        match Draft::new(context, caller, route, &body).await {
+        match Draft::new(context, caller, form, place, &body).await {
             Ok(draft) => submit_once(&draft).await,
             Err(problem) => answer::problem(&problem),
         }

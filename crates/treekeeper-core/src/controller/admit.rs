@@ -1,5 +1,6 @@
 //! The reads before the admission's decision, and the writes that it asks for.
 
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -267,6 +268,37 @@ impl<S: Service> Admitting<'_, S> {
         })
     }
 
+    /// Returns the target of a rollback and the commits that it undoes, if the verdicts cannot tell which those are. A
+    /// failure gives `None`, because nothing may prevent a rollback.
+    async fn rollback_without_verdict(
+        &self,
+        records: &Records,
+        run: &Run<'_, S>,
+    ) -> Option<(Revision, BTreeSet<Revision>)> {
+        let named = self.request.revision.as_deref()?;
+        let ledger = records.ledger.known().ok()?.as_deref()?;
+        let has_verdict = ledger.verdicts.iter().any(|it| it.commit.has_id(named));
+        if self.request.intent != Intent::Rollback || has_verdict {
+            return None;
+        }
+
+        // Both commits are looked up in the mirror first.
+        let cluster = run
+            .connection
+            .session()
+            .read_cluster(Depth::Versions)
+            .await
+            .ok()?;
+        let deployed = cluster.current()?;
+        let target = self.service.resolve(Some(named), run.cancel).await.ok()?;
+        self.service
+            .resolve(Some(deployed.as_str()), run.cancel)
+            .await
+            .ok()?;
+        let divergence = self.service.divergence(&target, &deployed).await.ok()?;
+        Some((target, divergence.newer))
+    }
+
     /// Performs a write, and adds its result to the evidence.
     async fn perform(
         &mut self,
@@ -301,6 +333,7 @@ impl<S: Service> Admitting<'_, S> {
                 admitted,
                 may_lift_stop,
             } => {
+                let rollback = Box::pin(self.rollback_without_verdict(records, run)).await;
                 let session = run.connection.session();
                 let stored = ledger::update_verdicts(self.service, session, |ledger, reading| {
                     // Record a host's failed deploy now, because this sync may lift the stop that reports it.
@@ -310,6 +343,9 @@ impl<S: Service> Admitting<'_, S> {
                     }
                     if let Some(stage) = &rules.stage {
                         ledger.admit(stage, admitted.as_ref());
+                    }
+                    if let Some((target, undone)) = &rollback {
+                        ledger.start_rollback(target, undone);
                     }
                 });
                 match stored.await {

@@ -1,5 +1,7 @@
 //! The ledger: the verdicts and approvals that one cluster stores.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,6 +52,17 @@ pub struct Ledger {
     /// The claims on turns of `max_parallel` that the cluster stores as a witness.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub turns: Vec<Turn>,
+    /// The rollback that was started last, if its target has no verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<StartedRollback>,
+}
+
+/// The place of a rollback's target among the verdicts, which only git's ancestry can tell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartedRollback {
+    target: Revision,
+    /// The commit of the oldest verdict that the rollback undoes; `None` if the target is newer than all.
+    first_undone: Option<Revision>,
 }
 
 /// The record that a cluster belongs to a stage.
@@ -423,8 +436,16 @@ impl Ledger {
         let place = self.place(&commit);
 
         // A rollback returns to an earlier verdict, or pins a commit that has none.
-        if place.map_or(cluster.pin().is_some(), |place| Some(place) < left) {
-            return self.go_back(place, new);
+        let started = self.rollback.take().filter(|started| started.target == commit);
+        let first_undone = match (place, started) {
+            (Some(place), _) => (Some(place) < left).then_some(place + 1),
+            (None, _) if cluster.pin().is_none() => None,
+            (None, Some(started)) => started.first_undone.map(|first| self.place(&first).unwrap_or(0)),
+            // Without git's ancestry, the rollback may have undone any commit.
+            (None, None) => Some(0),
+        };
+        if let Some(first_undone) = first_undone {
+            return self.go_back(first_undone, new);
         }
 
         // If the commit was deployed before the ledger existed, its failure causes no rollback or stop.
@@ -460,6 +481,15 @@ impl Ledger {
         }
     }
 
+    /// Records that a rollback to a commit without a verdict is about to undo these commits.
+    pub fn start_rollback(&mut self, target: &Revision, undone: &BTreeSet<Revision>) {
+        let first = self.verdicts.iter().find(|it| undone.contains(&it.commit));
+        self.rollback = Some(StartedRollback {
+            target: target.clone(),
+            first_undone: first.map(|verdict| verdict.commit.clone()),
+        });
+    }
+
     /// Records an approval; a promotion also lifts an earlier rejection of its commit.
     pub fn approve(&mut self, approval: Approval) {
         if approval.grant == Grant::Promote {
@@ -493,12 +523,13 @@ impl Ledger {
         self.verdicts.get_mut(place)
     }
 
-    /// Rejects every commit that a rollback to the verdict at `place` has undone. `None` is before all verdicts.
-    fn go_back(&mut self, place: Option<usize>, mut new: Verdict) {
+    /// Rejects the verdicts from `first_undone` on, which a rollback to the commit of `new` has undone.
+    fn go_back(&mut self, first_undone: usize, mut new: Verdict) {
+        let place = self.place(&new.commit);
         // A target that has passed is not watched again, so a recheck must show that the cluster has
         // recovered.
         let is_unwatched = place.is_some_and(|place| self.verdicts[place].state == VerdictState::Passed);
-        let undone = &mut self.verdicts[place.map_or(0, |place| place + 1)..];
+        let undone = &mut self.verdicts[first_undone..];
 
         // A root that only became an orphan now was left behind by the rollback.
         let mut left = std::mem::take(&mut new.watch.orphans);
@@ -531,7 +562,7 @@ impl Ledger {
                     old.rolled_back_to = None;
                 }
             }
-            None => self.verdicts.insert(0, new),
+            None => self.verdicts.insert(first_undone, new),
         }
         self.trim();
     }

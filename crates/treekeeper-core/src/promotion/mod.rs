@@ -40,7 +40,10 @@ pub use facts::{ClusterBlocker, ClusterHealth, Comparison, Facts, Member, Stage,
 pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
 pub use hidden::HiddenNames;
 pub use hosts::HostsState;
-pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
+pub use ledger::{
+    Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, StartedRollback, Verdict,
+    VerdictState,
+};
 pub use records::{Cause, Rejection, Turn, short_digest};
 pub use retry_scope::RetryScope;
 pub use view::StageView;

@@ -473,6 +473,23 @@ fn rollback_targets_the_last_passed_commit_and_is_never_rolled_back() {
 }
 
 #[test]
+fn rollback_to_a_commit_without_a_verdict_rejects_only_the_undone_commits() {
+    let after = |story: &str, target: char, undone: Option<&str>| {
+        let mut ledger = ledger(story);
+        if let Some(undone) = undone {
+            ledger.start_rollback(&commit(target), &undone.chars().map(commit).collect());
+        }
+        ledger.follow(&reading(target, target, true), false, at(0));
+        assert_eq!(ledger.rollback, None);
+        let word = |it: &Verdict| format!("{:.1} {:?}", it.commit, it.state);
+        Vec::from_iter(ledger.verdicts.iter().map(word)).join(", ")
+    };
+    assert_snapshot!(after("1+ 3+ 5+", '2', Some("345")), @"1 Passed, 2 Watching, 3 RolledBack, 5 RolledBack");
+    assert_snapshot!(after("1+ 3+ 1<", '2', Some("")), @"1 Passed, 3 RolledBack, 2 Watching");
+    assert_snapshot!(after("1+ 3+", '2', None), @"2 Watching, 1 RolledBack, 3 RolledBack");
+}
+
+#[test]
 fn full_ledger_keeps_the_last_passed_commit() {
     let mut ledger = ledger("1+");
     for number in 0..300 {

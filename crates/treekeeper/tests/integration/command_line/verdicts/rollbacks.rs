@@ -301,3 +301,23 @@ fn a_moved_repository_with_a_relative_url_keeps_its_mirror() {
     fixture.run("rollback 1 --url ./trees/").expect(0);
     assert_eq!(fixture.version(), first);
 }
+
+#[test]
+fn rollback_to_a_skipped_commit_keeps_the_verdicts_of_older_ones() {
+    let fixture = Fixture::builder().clusters(&["a"]).build();
+    fixture.configure_clusters(&fixture.health("0s", "report"));
+    let older = fixture.push(1);
+    fixture.run("sync --wait --cluster a").expect(0);
+    let skipped = fixture.push(2);
+    let undone = fixture.push(3);
+    fixture.run("sync --wait --cluster a").expect(0);
+
+    fixture
+        .run(&format!("rollback {skipped:.12} --cluster a"))
+        .expect(0);
+    fixture
+        .run(&format!("sync --wait --revision {skipped} --cluster a"))
+        .expect(0);
+    assert_eq!(fixture.verdict("a", &older)["state"], "passed");
+    assert_eq!(fixture.verdict("a", &undone)["state"], "rolled-back");
+}

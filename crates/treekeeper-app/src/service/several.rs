@@ -61,7 +61,7 @@ impl FleetAction {
 
         let targets = targets
             .iter()
-            .map(|it| (it.name.clone(), request.clone()))
+            .map(|it| (it.name.clone(), request.clone().of_stage()))
             .collect();
         let action = FleetAction::of_each(&audit::new_id(), request, targets);
         action.report().stage = stage.map(|stage| facts.stages[stage].name.clone());

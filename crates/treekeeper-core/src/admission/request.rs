@@ -29,6 +29,8 @@ pub struct SyncRequest {
     pub lock_wait_min: Duration,
     /// The commit whose plan was reviewed. Any other commit is refused.
     pub reviewed: Option<Revision>,
+    /// Whether the request is a rollback of the cluster's whole stage.
+    pub is_of_stage: bool,
     /// The saved plan to apply instead of a new one.
     pub saved: Option<Arc<SavedPlan>>,
 }

@@ -343,6 +343,7 @@ impl<S: Service> Admitting<'_, S> {
                     }
                     if let Some(stage) = &rules.stage {
                         ledger.admit(stage, admitted.as_ref());
+                        ledger.is_stage_rolling_back = self.request.is_of_stage;
                     }
                     if let Some((target, undone)) = &rollback {
                         ledger.start_rollback(target, undone);

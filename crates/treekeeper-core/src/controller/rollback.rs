@@ -72,6 +72,7 @@ pub async fn run<S: Service>(
         reviewed: body.commit.clone(),
         // A daemon keeps its mirror current, and its own fetch may be hanging.
         is_fetched: trigger.is_served(),
+        is_of_stage: body.is_of_stage,
         ..sync_request(Intent::Rollback, Some(revision), &body.overrides())?
     };
 

@@ -78,6 +78,8 @@ pub struct ClusterDecision {
     pub held_back: Vec<SyncTarget>,
     /// If the stage has failed or rejected the cluster's commit: all such commits that the cluster had, with their warnings.
     pub suspects: Vec<(Revision, Phrase)>,
+    /// The target of a rollback of the stage that the cluster has missed.
+    pub stage_target: Option<Revision>,
     /// The other clusters that a retry of this cluster's failed commit affects.
     pub retry_scope: Option<super::RetryScope>,
     /// Whether other clusters store a stop for this cluster.

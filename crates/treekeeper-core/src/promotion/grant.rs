@@ -119,6 +119,7 @@ impl Ledger {
                     tree: None,
                     since: None,
                     refused_configsets: Vec::new(),
+                    stage_target: None,
                 });
             }
             // A retry lifts the rejections and drops any promotion, so the commits must pass the gates again.

@@ -55,6 +55,9 @@ pub struct Ledger {
     /// The rollback that was started last, if its target has no verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollback: Option<StartedRollback>,
+    /// Whether the operation that was started last is a rollback of the whole stage.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_stage_rolling_back: bool,
 }
 
 /// The place of a rollback's target among the verdicts, which only git's ancestry can tell.
@@ -199,6 +202,9 @@ pub(super) struct Progress {
     pub has_run_on_hosts: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_failed_on_hosts: bool,
+    /// The target of the rollback of the whole stage that has undone the commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage_target: Option<Revision>,
     /// The last write of `/hosts` before a retry. The failures that hosts report until the next one are the old ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retried_at: Option<HostsWrite>,
@@ -304,6 +310,7 @@ impl Verdict {
         self.watch = Progress {
             has_failed_on_hosts: self.has_failed_on_hosts(),
             tree: self.watch.tree.take(),
+            stage_target: self.watch.stage_target.take(),
             refused_configsets: std::mem::take(&mut self.watch.refused_configsets),
             ..Progress::default()
         };
@@ -361,6 +368,11 @@ impl Ledger {
             .filter(|it| it.state == VerdictState::Failed);
         let unrecovered = self.rechecked().filter(|failed| failed.still_unhealthy.is_some());
         current.or(unrecovered).or(self.verdicts.last())
+    }
+
+    /// Returns whether a commit was promoted or deployed without the gates of the cluster's stage.
+    pub fn has_skipped_gates(&self, commit: &Revision) -> bool {
+        self.is_promoted(commit) || self.verdict(commit).is_some_and(|it| it.outside_stages)
     }
 
     /// Returns the commit to roll back to if the current commit fails.
@@ -444,7 +456,13 @@ impl Ledger {
             // Without git's ancestry, the rollback may have undone any commit.
             (None, None) => Some(0),
         };
+        let is_of_stage = std::mem::take(&mut self.is_stage_rolling_back) && cluster.pin().is_some();
         if let Some(first_undone) = first_undone {
+            if is_of_stage {
+                for undone in &mut self.verdicts[first_undone..] {
+                    undone.watch.stage_target = Some(commit.clone());
+                }
+            }
             return self.go_back(first_undone, new);
         }
 
@@ -560,6 +578,7 @@ impl Ledger {
                 old.watch.tree = new.watch.tree;
                 if old.state == VerdictState::Failed {
                     old.rolled_back_to = None;
+                    old.watch.stage_target = None;
                 }
             }
             None => self.verdicts.insert(first_undone, new),

@@ -25,6 +25,9 @@ pub struct Rejection {
     /// The configsets of the commit whose reload Solr has refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_configsets: Vec<ZnodePath>,
+    /// The commit that the whole stage was rolled back to, if it was.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage_target: Option<Revision>,
 }
 
 /// The cause of a rejection.

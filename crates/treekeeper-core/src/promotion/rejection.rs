@@ -21,6 +21,7 @@ impl Rejection {
         Some(Rejection {
             tree: verdict.watch.tree.clone(),
             refused_configsets: verdict.watch.refused_configsets.clone(),
+            stage_target: verdict.watch.stage_target.clone(),
             since: member
                 .health
                 .ledger
@@ -38,6 +39,7 @@ impl Rejection {
             tree: None,
             since: None,
             refused_configsets: Vec::new(),
+            stage_target: None,
         }
     }
 
@@ -54,17 +56,27 @@ impl Rejection {
         matches!(self.cause, Cause::Withdrawn { .. })
     }
 
-    /// Returns the warning for a cluster that still has the commit; `None` unless it has failed or an operator rejected
-    /// it.
+    /// Returns the warning for a cluster that still has the commit; `None` unless it has failed, an operator rejected
+    /// it, or the stage was rolled back.
     pub fn rejection_warning(&self) -> Option<Phrase> {
         // Such a commit is only kept out. Where it is live, its own verdict counts, since a rollback would also undo
         // the unrelated changes in it.
         if matches!(self.cause, Cause::SameChange { .. }) {
             return None;
         }
-        (self.is_failure() || self.is_withdrawal())
-            .then(|| phrase!("the cluster still has {}, which {}", self.commit, self))
+        if self.is_failure() || self.is_withdrawal() {
+            return Some(phrase!("the cluster still has {}, which {}", self.commit, self));
+        }
+        Some(missed_rollback(&self.commit, self.stage_target.as_ref()?))
     }
+}
+
+fn missed_rollback(commit: &Revision, target: &Revision) -> Phrase {
+    phrase!(
+        "the cluster still has {}, although its stage was rolled back to {}",
+        commit,
+        target
+    )
 }
 
 impl Member {
@@ -126,6 +138,26 @@ impl Facts {
             .into_iter()
             .chain(stored.cloned())
             .find_map(|it| it.rejection_warning())
+            .or_else(|| Some(missed_rollback(commit, self.stage_target(stage, commit)?)))
+    }
+
+    /// Returns the target of the rollback of a whole stage that has undone a commit.
+    pub fn stage_target(&self, stage: usize, commit: &Revision) -> Option<&Revision> {
+        for member in self.members_of(stage) {
+            for verdict in &member.health.ledger.verdicts {
+                let Some(target) = &verdict.watch.stage_target else {
+                    continue;
+                };
+                // The cluster that was rolled back may have skipped the commit.
+                let is_between = member.current() == Some(target)
+                    && self.branch.is_newer(commit, Some(target))
+                    && self.branch.is_newer(&verdict.commit, Some(commit));
+                if verdict.commit == *commit || is_between {
+                    return Some(target);
+                }
+            }
+        }
+        None
     }
 
     /// Returns the commits whose rejection by a stage also rejects all older commits. This excludes commits that only
@@ -298,6 +330,15 @@ impl Ledger {
         rejections.find_map(Rejection::rejection_warning)
     }
 
+    /// Returns the target of the stage's rollback that the cluster has missed, by its copies of the rejections.
+    pub fn stage_target(&self) -> Option<&Revision> {
+        let mut own = self
+            .rejections
+            .iter()
+            .filter(|it| Some(&it.commit) == self.current.as_ref());
+        own.find_map(|it| it.stage_target.as_ref())
+    }
+
     /// Returns the ledger's rejections, merged with the result of [`Facts::to_share`]. `cluster` is the name of this
     /// ledger's cluster.
     pub fn with_shared(&self, cluster: &str, shared: &[Rejection]) -> Vec<Rejection> {
@@ -330,6 +371,7 @@ impl Ledger {
                 tree: None,
                 since: None,
                 refused_configsets: Vec::new(),
+                stage_target: None,
             }),
         }
     }

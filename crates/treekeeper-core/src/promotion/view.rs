@@ -74,7 +74,9 @@ impl StageView<'_> {
     pub fn outlook(&self, member: &Member) -> ClusterDecision {
         let warned = |commit: &Revision| Some((commit.clone(), self.rejection_warning(commit)?));
         let mut suspects = Vec::new();
-        if member.current().and_then(warned).is_some() {
+        let mut stage_target = None;
+        if let Some((commit, _)) = member.current().and_then(warned) {
+            stage_target = self.judge.facts.stage_target(self.index, &commit).cloned();
             suspects.extend(
                 member
                     .health
@@ -93,6 +95,7 @@ impl StageView<'_> {
                 .cloned()
                 .unwrap_or_default(),
             suspects,
+            stage_target,
             retry_scope: self.judge.facts.retry_scope(member),
             ..ClusterDecision::default()
         }

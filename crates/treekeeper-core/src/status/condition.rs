@@ -37,7 +37,7 @@ pub enum Condition {
     Failed(FailedTree),
     /// Hosts could not deploy the live commit.
     FailedOnHosts(FailedTree),
-    /// The live commit has failed elsewhere in the stage, or was rejected.
+    /// The live commit has failed elsewhere in the stage or was rejected, or the stage was rolled back from it.
     Suspect(FailedTree),
     /// Hosts cannot deploy a commit that is not at fault.
     HostsBroken(BrokenHosts),

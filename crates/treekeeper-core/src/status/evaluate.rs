@@ -125,10 +125,11 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
         .filter(|failure| failure.blame == Blame::Commit);
     let is_suspect = |commit: &Revision| known.suspects.iter().any(|(suspect, _)| suspect == commit);
     let live = |commit: &Revision, cause| {
-        let passed = reading
-            .ledger()
-            .and_then(|ledger| ledger.way_back(is_suspect))
-            .cloned();
+        let passed = reading.ledger().and_then(|ledger| {
+            let of_stage = known.stage_target.as_ref().or(ledger.stage_target());
+            let of_stage = of_stage.filter(|target| *target != commit);
+            of_stage.or_else(|| ledger.way_back(is_suspect)).cloned()
+        });
         let is_rejected = |commit: &Revision| {
             is_suspect(commit)
                 || reading

@@ -84,6 +84,8 @@ pub struct StatusInputs {
     pub relapse: Option<(Comparison, Option<Recurrence>)>,
     /// The commits of the cluster that its stage has failed or rejected, each with the warning.
     pub suspects: Vec<(Revision, Phrase)>,
+    /// The target of a rollback of the stage that the cluster has missed.
+    pub stage_target: Option<Revision>,
     /// The other clusters that a retry of this cluster's failed commit affects.
     pub retry_scope: Option<RetryScope>,
     /// Whether other clusters store a stop that this one has not applied yet.
@@ -259,6 +261,7 @@ impl StatusInputs {
         self.released = released.map(|next| next.commit.clone());
         self.stage_news.clone_from(&outlook.news);
         self.suspects.clone_from(&outlook.suspects);
+        self.stage_target.clone_from(&outlook.stage_target);
         self.retry_scope.clone_from(&outlook.retry_scope);
         let held = |target: &SyncTarget| {
             Some(HeldBack {

@@ -48,6 +48,10 @@ pub struct RollbackBody {
     pub on_drift: Option<OnDrift>,
     /// How long to wait for the lock, at most an hour.
     pub lock_wait_ms: Option<u64>,
+    /// Whether the other clusters of the stage are rolled back too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub is_of_stage: bool,
 }
 
 /// The body of `restore`.
@@ -180,6 +184,7 @@ impl RollbackBody {
     /// Returns the rollback to a target, with those options that a rollback takes.
     pub fn new(target: String, overrides: Overrides) -> RollbackBody {
         RollbackBody {
+            is_of_stage: false,
             target,
             commit: None,
             force: overrides.force,

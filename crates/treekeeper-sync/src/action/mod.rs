@@ -186,6 +186,15 @@ impl ActionKind {
 }
 
 impl ActionRequest {
+    /// Returns the request as one that every cluster of a stage gets.
+    #[must_use]
+    pub fn of_stage(mut self) -> ActionRequest {
+        if let Action::Rollback(rollback) = &mut self.action {
+            rollback.is_of_stage = true;
+        }
+        self
+    }
+
     /// Returns the request body for the API, whose route names the action.
     pub fn body(&self) -> Value {
         let mut body =

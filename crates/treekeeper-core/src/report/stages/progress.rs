@@ -300,6 +300,10 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, Phrase) {
     match (verdict.state, &member.unavailable, &member.health.trouble) {
         // The commit may have been rolled back since the record was last read.
         (VerdictState::Passed, Some(cause @ Unavailable::Unreadable(_)), _) => of_unavailable(cause),
+        (VerdictState::Passed, Some(Unavailable::Unreachable(_)), _) => (
+            CommitState::Unreachable,
+            "the commit had passed, which counts again after the outage".into(),
+        ),
         (VerdictState::Passed, ..) => (CommitState::Passed, Phrase::default()),
         (VerdictState::Failed, ..) => (CommitState::Failed, sentence()),
         (VerdictState::RolledBack, ..) => (CommitState::Rejected, sentence()),

@@ -202,10 +202,11 @@ async fn roll_back<S: Service>(
         .await;
     }
 
-    let warning = receipt
-        .revision
-        .as_ref()
-        .and_then(|commit| verdicts.failure_warning(commit));
+    let warning = receipt.revision.as_ref().and_then(|commit| {
+        let has_failed = history::has_failed_on_hosts(clearance.gates.history.iter(), commit.as_str());
+        let on_hosts = has_failed.then(|| format!("{commit:.12} failed on the hosts of this cluster"));
+        verdicts.failure_warning(commit).or(on_hosts)
+    });
     receipt.warnings.extend(warning);
     for member in &verdicts.members {
         if let Some(Unavailable::Unreadable(why)) = &member.unavailable {

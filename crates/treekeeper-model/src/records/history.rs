@@ -107,6 +107,12 @@ pub struct Entry {
     /// changed, so the following entry records this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_converged_ms: Option<i64>,
+    /// The previous commit, if hosts reported that they could not deploy it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_on_hosts: Option<String>,
+    /// The first znodes that no file defines, and that were kept for the sake of znodes below them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
     /// The directory from which the commit was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
@@ -222,6 +228,22 @@ pub fn back<'a>(
     line.iter().rev().nth(steps).copied()
 }
 
+/// Returns whether hosts could not deploy a commit when it was last replaced; `entries` are oldest first.
+pub fn has_failed_on_hosts<'a>(entries: impl DoubleEndedIterator<Item = &'a Entry>, commit: &str) -> bool {
+    for entry in entries
+        .rev()
+        .filter(|entry| entry.kind.is_deployment() && !entry.interrupted)
+    {
+        if entry.commit == commit {
+            return false;
+        }
+        if entry.failed_on_hosts.as_deref() == Some(commit) {
+            return true;
+        }
+    }
+    false
+}
+
 /// Returns the directory from which `commit` was last deployed; `entries` are oldest first.
 pub fn path_of<'a>(entries: &'a [Entry], commit: &str) -> Option<&'a str> {
     let last = entries.iter().rposition(|entry| entry.commit == commit)?;
@@ -319,6 +341,8 @@ mod tests {
             acls: 0,
             interrupted: Default::default(),
             from_converged_ms: None,
+            failed_on_hosts: None,
+            kept: Vec::new(),
             path: None,
             from_path: None,
             automatic: false,

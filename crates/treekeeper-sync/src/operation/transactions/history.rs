@@ -10,12 +10,16 @@ use treekeeper_model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_S
 use treekeeper_model::{DataVersion, Intent, utc};
 
 use super::Assembler;
+use crate::gate::{Blame, HostConvergence};
 use crate::operation::progress::entry::{entry_path, next_number};
 use crate::operation::{Goal, Op};
-use crate::plan::Counts;
+use crate::plan::{Counts, SpareReason};
 
 /// How many undeletable entries are skipped before deletion is no longer tried.
 const UNDELETABLE_MAX: usize = 2;
+/// The most kept znodes that an entry names, and the longest path among them.
+const KEPT_MAX: usize = 10;
+const KEPT_PATH_BYTES_MAX: usize = 200;
 
 impl Assembler<'_> {
     /// Returns the writes of the history that belong to the transaction that completes the plan.
@@ -194,7 +198,27 @@ impl Assembler<'_> {
             evicted: self.progress.store_changes.all_evicted(),
             interrupted: false,
             from_converged_ms: self.cluster.converged().map(|(_, at_ms)| at_ms),
+            failed_on_hosts: self.failed_on_hosts(),
+            kept: self.kept(),
         }
+    }
+
+    /// Returns the commit that the hosts could not deploy. Their reports of it end with this deployment.
+    fn failed_on_hosts(&self) -> Option<String> {
+        let failure = HostConvergence::of(self.cluster, &self.operation.context.hosts, self.now).failure?;
+        (failure.blame == Blame::Commit).then(|| failure.commit.to_string())
+    }
+
+    /// Returns the first znodes that the plan would delete, but for other clients' znodes below them.
+    fn kept(&self) -> Vec<String> {
+        use SpareReason::{HoldsEphemeral, HoldsOwned, HoldsProtected};
+        let spared = self.checked.plan.spared.iter();
+        let parents = spared.filter(|it| matches!(it.reason, HoldsEphemeral | HoldsOwned | HoldsProtected));
+        let paths = parents.map(|it| it.path.to_string());
+        paths
+            .filter(|path| path.len() <= KEPT_PATH_BYTES_MAX)
+            .take(KEPT_MAX)
+            .collect()
     }
 
     /// Returns the kind under which the history lists this operation.

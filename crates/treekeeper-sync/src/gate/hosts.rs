@@ -324,7 +324,7 @@ mod tests {
         assert_eq!(said(&HostRules::default(), &reading), "");
         assert_eq!(said(&seen(None), &reading), "2 hosts are missing");
         // A host that no sync has missed yet may have gone just now.
-        insta::assert_snapshot!(said(&seen(Some(24)), &reading), @"host b is missing, last seen at 2026-01-02T00:00:00Z");
+        insta::assert_snapshot!(said(&seen(Some(24)), &reading), @"host b is missing, last active at 2026-01-02T00:00:00Z");
         let listed = rules(Expected::Listed(["c", "d", "e"].map(str::to_owned).into()));
         insta::assert_snapshot!(said(&listed, &reading), @"2 hosts are missing");
         assert!(

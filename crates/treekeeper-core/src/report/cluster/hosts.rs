@@ -43,7 +43,7 @@ pub struct HostRow {
     pub state: HostState,
     /// The number of commits by which the host is behind the cluster's version, if git knows.
     pub commits_behind: Option<usize>,
-    /// The error that the host reports.
+    /// The error that the host reports, with the last line of the failed command's output.
     pub error: Option<String>,
     /// Why its agent cannot repair the deployed files.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -152,7 +152,7 @@ impl HostRow {
         HostRow {
             role: host.role.clone(),
             version: host.known_version().map(ToString::to_string),
-            error: host.truncated_error(),
+            error: host.error_with_output(),
             repair_error: host.truncated_repair_error(),
             ..HostRow::remembered(&host.name, known, state)
         }

@@ -83,7 +83,8 @@ fn excerpt(error: &str, room: usize) -> String {
     // A Java exception ends in its root cause.
     match error.rsplit_once("Caused by: ") {
         Some((chain, cause)) if chain.len() > head_max => {
-            let head = String::from_iter(chain.chars().take(head_max));
+            let head = abridged(chain, head_max, 0);
+            let head = head.trim_end().trim_end_matches(" ...");
             format!("{head} ... {}", excerpt(cause, room - head_max))
         }
         _ => abridged(error, head_max, room - head_max),

@@ -190,7 +190,7 @@ impl RosterEntry {
         let absence = match (&self.missed, self.last.as_str()) {
             (Some(missed), _) => phrase!("missing since {}", Phrase::time(&printable(missed))),
             (None, "") => "missing".into(),
-            (None, last) => phrase!("missing, last seen at {}", Phrase::time(&printable(last))),
+            (None, last) => phrase!("missing, last active at {}", Phrase::time(&printable(last))),
         };
         match self.unfinished_commit() {
             Some(commit) => phrase!(
@@ -338,7 +338,7 @@ mod tests {
         let first = RosterEntry::default().renewed(Some("web"), "2026-01-02T03:04:05Z");
         let mut read = RosterEntry::new(&first.to_bytes(), DataVersion(1));
         insta::assert_snapshot!(String::from_utf8(read.to_bytes()).unwrap(), @r#"{"first":"2026-01-02T03:04:05Z","last":"2026-01-02T03:04:05Z","role":"web"}"#);
-        assert_eq!(read.absence(), "missing, last seen at 2026-01-02T03:04:05Z");
+        assert_eq!(read.absence(), "missing, last active at 2026-01-02T03:04:05Z");
         read.missed = Some("2026-01-03T00:00:00Z".to_owned());
         read.drained = Some(Drained::default());
         assert_eq!(read.absence(), "missing since 2026-01-03T00:00:00Z");

@@ -71,7 +71,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     0 of 3 hosts converged, 1 missing.
     Rollout: waiting for the canary web-1, then 1 other host.
     host   role  version  state
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-1  web   old      deploying
     web-2  web   old      waiting, drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
@@ -89,7 +89,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     host   role  version  state
     a      web   old      behind by 2 commits
     b      web   old      waiting, 2 commits behind
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-2  db    -        drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
     hosts[0].error = Some("exit code 3".to_owned());
@@ -97,7 +97,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     0 of 3 hosts converged, 1 missing.
     Rollout: failed on the canary web-1; 1 other host will not deploy this cluster version.
     host   role  version  state
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-1  web   old      failed
     web-2  web   old      waiting, drained by ada@ops-1 at 2026-01-01T00:00:00Z
     host web-1 reports: exit code 3
@@ -107,7 +107,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     1 of 3 hosts converged, 1 missing.
     Rollout: the canaries have converged; 1 other host can deploy this cluster version from 2026-01-02T04:05:00Z.
     host   role  version  state
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-1  web   new      converged
     web-2  web   old      waiting, drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
@@ -116,7 +116,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     insta::assert_snapshot!(said(&cluster(r#"{"version":null}"#, hosts)), @"
     Deploys are on hold: 2 hosts waiting, 1 missing.
     host   role  version  state
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-1  web   new      held
     web-2  web   new      held, drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
@@ -124,7 +124,7 @@ fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     No host is online, 1 missing.
     Rollout: waiting for the canary web-1.
     host   role  version  state
-    db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
+    db-1   db    -        missing, last active at 2026-01-02T03:04:05Z
     web-2  db    -        drained by ada@ops-1 at 2026-01-01T00:00:00Z
     ");
 }

@@ -28,8 +28,8 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
     assert_snapshot!(fixture.printed(&["hosts"]), @"
     No host is online, 2 missing.
     host   role  version  state
-    web-1  web   -        missing, last seen at TIME
-    web-2  web   -        missing, last seen at TIME
+    web-1  web   -        missing, last active at TIME
+    web-2  web   -        missing, last active at TIME
     ");
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     // As the original, by default.
@@ -39,8 +39,8 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1018]: 2 hosts are missing
-      host web-1 is missing, last seen at TIME
-      host web-2 is missing, last seen at TIME
+      host web-1 is missing, last active at TIME
+      host web-2 is missing, last active at TIME
     hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
     hint: list the hosts: `treekeeper hosts`
     hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`

@@ -1,6 +1,6 @@
 //! An operation's access to the git repository: commits, their files and their ancestry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::controller::Mirrored;
@@ -717,9 +717,47 @@ impl RepositorySource {
     /// # Errors
     /// Fails if the mirror cannot be read.
     pub fn blame(&mut self, revision: &Revision, file: &str, line: usize) -> Result<BlamedCommit, Failure> {
-        let blamed = self.mirror_with(revision)?.blame(revision, file, line);
+        let blamed = self.blame_lines(revision, file, &BTreeSet::from([line]))?;
+        Ok(blamed[&line].clone())
+    }
+
+    /// Returns the commit that last changed each of these lines of a tree file.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be read.
+    pub fn blame_lines(
+        &mut self,
+        revision: &Revision,
+        file: &str,
+        lines: &BTreeSet<usize>,
+    ) -> Result<BTreeMap<usize, BlamedCommit>, Failure> {
+        let error = match self.mirror_with(revision)?.blame(revision, file, lines) {
+            Ok(blamed) => return Ok(blamed),
+            Err(error) => error,
+        };
         // To git, a file whose lines end in a carriage return alone has only one line.
-        blamed.or_else(|error| self.last_change(revision, file).map_err(|_| failure(error)))
+        let of_file = self.last_change(revision, file).map_err(|_| failure(error))?;
+        Ok(lines.iter().map(|line| (*line, of_file.clone())).collect())
+    }
+
+    /// Returns the newest commits that `newer` has and `older` lacks, and the number of all of them.
+    ///
+    /// # Errors
+    /// Fails if the mirror lacks one of the commits.
+    pub fn commits_between(
+        &mut self,
+        older: &Revision,
+        newer: &Revision,
+        listed_max: usize,
+    ) -> Result<(Vec<Revision>, usize), Failure> {
+        const COUNTED_MAX: usize = 10_000;
+        let mut commits = self
+            .mirror()?
+            .between(older, newer, COUNTED_MAX)
+            .map_err(failure)?;
+        let count = commits.len();
+        commits.truncate(listed_max);
+        Ok((commits, count))
     }
 
     /// Returns a mounted file.

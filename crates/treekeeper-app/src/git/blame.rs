@@ -2,6 +2,8 @@
 //!
 //! Like `history`, this module only reports facts; git's output is untrusted text.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use treekeeper_model::Revision;
 
 use super::error::GitError;
@@ -24,24 +26,28 @@ pub struct BlamedCommit {
 }
 
 impl Mirror {
-    /// Returns the commit that last changed a line (counted from 1) of a file in the directory of the tree
-    /// files.
-    pub fn blame(&mut self, revision: &Revision, file: &str, line: usize) -> Result<BlamedCommit, GitError> {
+    /// Returns the commits that last changed these lines (counted from 1) of a file in the directory of the tree
+    /// files, by line.
+    pub fn blame(
+        &mut self,
+        revision: &Revision,
+        file: &str,
+        lines: &BTreeSet<usize>,
+    ) -> Result<BTreeMap<usize, BlamedCommit>, GitError> {
         let path = self.full_path(file);
-        let range = format!("-L{line},{line}");
+        let ranges = Vec::from_iter(lines.iter().map(|line| format!("-L{line},{line}")));
         self.repairing(|mirror| {
-            let arguments = [
-                "blame",
-                "--porcelain",
-                // A file that the user's configuration names may not exist in this repository.
-                "--ignore-revs-file=",
-                &range,
-                revision.as_str(),
-                "--",
-                &path,
-            ];
+            // A file that the user's configuration names in `blame.ignoreRevsFile` may not exist in this repository.
+            let mut arguments = vec!["blame", "--line-porcelain", "--ignore-revs-file="];
+            arguments.extend(ranges.iter().map(String::as_str));
+            arguments.extend([revision.as_str(), "--", &path]);
             let output = mirror.git(arguments, Input::Empty)?;
-            parse(&output).ok_or_else(|| mirror.damaged(format!("cannot blame line {line} of {revision}")))
+
+            let text = String::from_utf8_lossy(&output);
+            let mut output = text.lines();
+            let blamed = lines.iter().map(|line| Some((*line, parse(&mut output)?)));
+            let blamed: Option<BTreeMap<_, _>> = blamed.collect();
+            blamed.ok_or_else(|| mirror.damaged(format!("cannot blame the lines of a file in {revision}")))
         })
     }
 
@@ -94,10 +100,8 @@ impl Mirror {
     }
 }
 
-/// Parses the output of `git blame --porcelain` for one line.
-fn parse(output: &[u8]) -> Option<BlamedCommit> {
-    let text = String::from_utf8_lossy(output);
-    let mut lines = text.lines();
+/// Parses the output of `git blame --line-porcelain` for the next line.
+fn parse<'a>(lines: &mut impl Iterator<Item = &'a str>) -> Option<BlamedCommit> {
     let mut head = lines.next()?.split(' ');
     let commit = Revision::parse(head.next()?)?;
     let line = head.next()?.parse().ok()?;

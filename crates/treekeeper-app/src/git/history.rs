@@ -33,6 +33,7 @@ pub struct CommitMetadata {
     pub subject: String,
     /// The commit date, in seconds since 1970.
     pub seconds: i64,
+    pub parents: Vec<Revision>,
     /// The signer, if the signature was checked and is valid.
     pub signer: Option<String>,
 }
@@ -350,10 +351,10 @@ impl Mirror {
     /// # Errors
     /// A git that can't be run, a damaged mirror.
     pub fn described(&self, commits: &[Revision]) -> Result<Vec<CommitMetadata>, GitError> {
-        // The six fields are the id, author, subject, signature status, signer and commit time.
+        // The fields are the id, author, subject, signature status, signer, commit time and parents.
         let format = match commits.len() {
-            1 => "--format=%H%x00%an <%ae>%x00%s%x00%G?%x00%GS%x00%ct%x00",
-            _ => "--format=%H%x00%an <%ae>%x00%s%x00%x00%x00%ct%x00",
+            1 => "--format=%H%x00%an <%ae>%x00%s%x00%G?%x00%GS%x00%ct%x00%P%x00",
+            _ => "--format=%H%x00%an <%ae>%x00%s%x00%x00%x00%ct%x00%P%x00",
         };
         let arguments = LOG_ONE.into_iter().filter(|argument| *argument != "-1");
         let list = ["--no-walk=unsorted", "--ignore-missing", "--stdin", format];
@@ -364,12 +365,13 @@ impl Mirror {
             .split(|byte| *byte == 0)
             .map(|field| String::from_utf8_lossy(field).trim_start_matches('\n').to_owned())
             .collect();
-        let described = fields.chunks_exact(6).filter_map(|fields| {
+        let described = fields.chunks_exact(7).filter_map(|fields| {
             Some(CommitMetadata {
                 commit: Revision::parse(&fields[0])?,
                 author: fields[1].clone(),
                 subject: fields[2].clone(),
                 seconds: fields[5].parse().unwrap_or_default(),
+                parents: fields[6].split(' ').filter_map(Revision::parse).collect(),
                 // Good, or good by a key whose owner is not certain.
                 signer: ["G", "U"]
                     .contains(&fields[3].as_str())

@@ -1,7 +1,7 @@
 //! `blame`: finds the origin of a znode or property. It reports the line, the commit that wrote it, the sync that
 //! deployed it, and whether the live tree matches.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::report::blame::{
@@ -76,14 +76,10 @@ pub fn blame(
     let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
     let mut place_of_value = place(&origin);
     let mut others = overridden.iter().map(place).collect::<Vec<_>>();
-    // A value that is read from a file changes with that file too, so the later change counts.
     if property.is_some()
         && let Some(file) = file_of_value(&origin)
     {
-        let of_file = repository.last_change(&revision, &file)?;
-        if repository.is_behind(&blamed.commit, &of_file.commit)? {
-            blamed = of_file;
-        }
+        blamed = with_value_file(blamed, &file, &revision, &mut repository)?;
         let value = PlaceReport {
             file,
             line: 1,
@@ -93,6 +89,25 @@ pub fn blame(
     }
 
     let both = ZnodeComparison::new(input, &desired, live, &rules.secret_names);
+    let mut properties = match property {
+        None => both.written(&found, place),
+        Some(_) => Vec::new(),
+    };
+    if input.blames_properties {
+        let changes = last_changes(&found, &revision, &mut repository)?;
+        for property in &mut properties {
+            property.last_change = changes.get(&property.key).map(change_report);
+        }
+        let distinct = BTreeMap::from_iter(
+            changes
+                .into_values()
+                .map(|change| (change.commit.clone(), change)),
+        );
+        for change in distinct.into_values() {
+            blamed = later(blamed, change, &mut repository)?;
+        }
+    }
+
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&input.cluster, &input.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
@@ -102,10 +117,7 @@ pub fn blame(
             |key| found.properties.iter().any(|it| it.key == *key),
             &place(&origin),
         ),
-        properties: match property {
-            None => both.written(&found, place),
-            Some(_) => Vec::new(),
-        },
+        properties,
         path: path.as_str().to_owned(),
         key: property.as_ref().map(|(key, _)| key.to_str_lossy().into_owned()),
         commit: revision.clone(),
@@ -115,6 +127,58 @@ pub fn blame(
         last_change: change_report(&blamed),
         property_text: property.as_ref().map(|(key, value)| both.text(key, value)),
     })))
+}
+
+/// Returns the last change of each of a znode's first properties, by key. Git is asked once for each file.
+fn last_changes(
+    found: &NodeOrigins,
+    revision: &Revision,
+    repository: &mut RepositorySource,
+) -> Result<BTreeMap<String, BlamedCommit>, Problem> {
+    const PROPERTIES_MAX: usize = 1_000;
+
+    let mut by_file = BTreeMap::<&str, Vec<_>>::new();
+    for property in found.properties.iter().take(PROPERTIES_MAX) {
+        by_file
+            .entry(&property.origin.source.name)
+            .or_default()
+            .push(property);
+    }
+
+    let mut changes = BTreeMap::new();
+    for (file, properties) in by_file {
+        let lines = properties.iter().map(|it| it.origin.line()).collect();
+        let by_line = repository.blame_lines(revision, file, &lines)?;
+        for property in properties {
+            let mut blamed = by_line[&property.origin.line()].clone();
+            if let Some(file) = file_of_value(&property.origin) {
+                blamed = with_value_file(blamed, &file, revision, repository)?;
+            }
+            changes.insert(property.key.to_str_lossy().into_owned(), blamed);
+        }
+    }
+    Ok(changes)
+}
+
+/// Returns the last change of a value that is read from a file: that of its line, or of the file if that is later.
+fn with_value_file(
+    of_line: BlamedCommit,
+    file: &str,
+    revision: &Revision,
+    repository: &mut RepositorySource,
+) -> Result<BlamedCommit, Problem> {
+    let of_file = repository.last_change(revision, file)?;
+    later(of_line, of_file, repository)
+}
+
+/// Returns the second change if it descends from the first, and otherwise the first.
+fn later(
+    first: BlamedCommit,
+    second: BlamedCommit,
+    repository: &mut RepositorySource,
+) -> Result<BlamedCommit, Problem> {
+    let is_later = repository.is_behind(&first.commit, &second.commit)?;
+    Ok(if is_later { second } else { first })
 }
 
 /// Reads and parses the commit's files, which must have no errors, and adds its mounts.

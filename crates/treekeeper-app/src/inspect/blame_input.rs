@@ -4,7 +4,8 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
+use treekeeper_model::secrets::Neighbors;
+use treekeeper_model::{LiveNode, LiveTree, Ownership, Properties, Tree, ZnodePath, decode};
 use treekeeper_sync::operation::{Depth, Scope};
 
 use crate::problem::Problem;
@@ -19,6 +20,10 @@ pub struct BlameInput {
     pub(crate) live: Option<LiveNode>,
     /// Whether an ACL forbids reading the znode.
     pub(crate) is_denied: bool,
+    /// The live znode with the neighbors that can make it secret.
+    pub(crate) around: LiveTree,
+    /// Whether each property's last change is looked up, and the newest of them counts as the znode's.
+    pub(crate) blames_properties: bool,
 }
 
 impl BlameInput {
@@ -33,7 +38,7 @@ impl BlameInput {
             .filter_map(|recorded| Some((recorded.number, recorded.entry.ok()?)))
             .collect();
         entries.sort_by_key(|(number, _)| *number);
-        let scope = Scope::new(Vec::new(), vec![path.clone()]);
+        let scope = Scope::new(Vec::new(), [vec![path.clone()], Neighbors::paths(path)].concat());
         let empty = Tree::new(LiveNode::unread());
         let expected = ExpectedChildren::default();
         let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
@@ -44,6 +49,8 @@ impl BlameInput {
             history: entries.into_iter().map(|(_, entry)| entry).collect(),
             is_denied: node.as_ref().is_some_and(LiveNode::is_unread),
             live: node.filter(|node| !node.is_unread()),
+            around: tree,
+            blames_properties: false,
         })
     }
 

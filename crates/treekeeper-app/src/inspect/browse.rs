@@ -1,32 +1,28 @@
-//! Browses the live tree: reads one znode or a page of its children, or searches the managed znodes.
+//! Browses the live tree: reads one znode, or a page of its children.
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
-use treekeeper_model::backup::is_backup;
+use treekeeper_core::report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::{MASK, Neighbors, SecretNames};
-use treekeeper_model::{
-    LiveNode, LiveTree, NodeData, Ownership, Revision, SecretPaths, Tree, ZnodePath, decode, printable,
-};
+use treekeeper_model::secrets::Neighbors;
+use treekeeper_model::{LiveNode, LiveTree, Ownership, Tree, ZnodePath};
 use treekeeper_sync::operation::{Depth, Scope};
-use treekeeper_sync::plan::display::property_text;
-use treekeeper_sync::plan::json::write_data;
-use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};
-use treekeeper_sync::plan::{DisplayOptions, Secrets};
+use treekeeper_sync::plan::text_view::NumberedLine;
 use treekeeper_sync::solr::SolrCloud;
 
+use super::shown_data::Masks;
 use crate::problem::Problem;
+use crate::promotion::trees::TreeReader;
 use crate::solr::read_collections;
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
+use crate::zk::{self, Children, ExpectedChildren, ReadMethod, Session, ZkError};
 
 /// The longest JSON of a znode's properties that is shown in full.
 const PROPERTIES_BYTES_MAX: usize = 64 * 1024;
 /// The maximum number of children on one page.
 const CHILDREN_MAX: usize = 200;
-/// The maximum number of search results.
-const HITS_MAX: usize = 200;
+/// How many siblings are read before and after a znode.
+const SIBLINGS_MAX: usize = 12;
 /// The number of znodes whose values are in memory at once: each can have a megabyte.
 const VALUES_READ_MAX: usize = 25;
 /// The size of an excerpt, which must fit into a row of a table.
@@ -52,7 +48,7 @@ pub struct ZnodeDetails {
     pub properties: String,
     /// The properties as lines, each as a plan shows it; empty if they are too long.
     pub lines: Vec<(String, String)>,
-    /// Its data as lines, if they are text and not a JSON object.
+    /// Its data as lines, if they are text or a JSON file.
     pub text: Option<Vec<NumberedLine>>,
     /// Whether the znode is in a managed root or an orphan.
     pub is_managed: bool,
@@ -62,33 +58,19 @@ pub struct ZnodeDetails {
     pub ownership: Ownership,
 }
 
-/// Reads a znode. `secret_names` are masked in addition to the built-in names.
+/// Reads a znode.
 ///
 /// # Errors
 /// Fails if the znode does not exist, and on NoAuth or a lost session.
-pub async fn znode(
-    session: &Session,
-    path: &ZnodePath,
-    secret_names: &SecretNames,
-    ownership_at: impl FnOnce(&Revision) -> Option<Ownership>,
-) -> Result<ZnodeDetails, Problem> {
+pub async fn znode(session: &Session, path: &ZnodePath, trees: &TreeReader) -> Result<ZnodeDetails, Problem> {
     let found = zk::read_znode(session, path).await?;
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
-    let decrypted = zk::decrypted(session).await?;
-    // Decrypted data and the contents of backups are never shown.
-    let shown = visible_data(path, &found.data, &decrypted);
+    let neighbors = read_nodes(session, BTreeSet::from_iter(Neighbors::paths(path))).await?;
+    let masks = Masks::read(session, trees, cluster.deployed(), [path.clone()].into_iter()).await?;
+    let shown = masks.shown(path, &found.data, &neighbors);
 
-    // Neighboring znodes can show that a value is secret.
-    let scope = Scope::new(Vec::new(), Neighbors::paths(path));
-    let empty = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
-    let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
-    let secrets = secrets_in(&beside, path, shown, secret_names);
-
-    let mut properties = String::new();
-    // Writing to a String cannot fail.
-    let _ = write_data(&mut properties, path, shown, secrets);
+    let mut properties = shown.json();
     // Properties that are too large are replaced with the beginning of their JSON.
     let excerpt = (properties.len() > PROPERTIES_BYTES_MAX).then(|| {
         // The JSON is ASCII, so it can be cut at any byte.
@@ -98,7 +80,7 @@ pub async fn znode(
     });
     let lines = match excerpt {
         Some(_) => Vec::new(),
-        None => property_lines(shown, secrets),
+        None => shown.properties(),
     };
 
     let stat = found.stat;
@@ -119,11 +101,10 @@ pub async fn znode(
         report,
         properties,
         lines,
-        text: text_lines(shown, secrets),
+        text: shown.text(),
         ownership: cluster
             .deployed()
-            .as_ref()
-            .and_then(ownership_at)
+            .and_then(|commit| trees.cached_ownership(&commit))
             .unwrap_or_default(),
         is_managed: state.is_some_and(|state| is_managed(state, path)),
         is_protected: state.is_some_and(|state| is_protected(state, path)),
@@ -135,7 +116,21 @@ pub async fn znode(
 /// # Errors
 /// Fails if the znode does not exist, and on NoAuth or a lost session.
 pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<LevelReport, Problem> {
-    let found = zk::children_after(session, path, after, CHILDREN_MAX).await?;
+    let found = zk::children_around(session, path, after, 0, CHILDREN_MAX).await?;
+    described(session, path, found).await
+}
+
+/// Reads a znode's nearest siblings, with the znode itself among them.
+///
+/// # Errors
+/// Fails if its parent does not exist, and on NoAuth or a lost session.
+pub async fn siblings(session: &Session, path: &ZnodePath) -> Result<LevelReport, Problem> {
+    let parent = path.parent().unwrap_or_else(ZnodePath::root);
+    let found = zk::children_around(session, &parent, path.name(), SIBLINGS_MAX + 1, SIBLINGS_MAX).await?;
+    described(session, &parent, found).await
+}
+
+async fn described(session: &Session, path: &ZnodePath, found: Children) -> Result<LevelReport, Problem> {
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let last = found.shown.last().map(|(name, _)| name.clone());
@@ -165,18 +160,15 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
 pub async fn values(
     session: &Session,
     paths: &[ZnodePath],
-    secret_names: &SecretNames,
+    trees: &TreeReader,
 ) -> Result<Vec<ValueExcerpt>, Problem> {
+    let deployed = readable_cluster(session).await?.deployed();
     let mut excerpts = Vec::new();
     for chunk in paths.chunks(VALUES_READ_MAX) {
         let neighbors = chunk.iter().flat_map(Neighbors::paths);
         let tree = read_nodes(session, neighbors.chain(chunk.iter().cloned()).collect()).await?;
-        // This list is read last, because a sync adds a znode to it before writing the data.
-        let decrypted = zk::decrypted(session).await?;
-
-        for path in chunk {
-            excerpts.push(excerpt(&tree, path, &decrypted, secret_names));
-        }
+        let masks = Masks::read(session, trees, deployed.clone(), chunk.iter().cloned()).await?;
+        excerpts.extend(chunk.iter().map(|path| excerpt(&tree, path, &masks)));
     }
     Ok(excerpts)
 }
@@ -226,36 +218,21 @@ pub(super) async fn read_nodes(session: &Session, paths: BTreeSet<ZnodePath>) ->
     .await
 }
 
-/// Returns the data of a znode, unless they are a backup or were decrypted.
-fn visible_data<'a>(path: &ZnodePath, data: &'a [u8], decrypted: &SecretPaths) -> &'a [u8] {
-    if is_backup(path) {
-        &[]
-    } else if decrypted.has(path) {
-        MASK.as_bytes()
-    } else {
-        data
-    }
-}
-
 /// Returns the first lines of a znode's value for display, masked and cut to a maximum width.
-fn excerpt(tree: &LiveTree, path: &ZnodePath, decrypted: &SecretPaths, names: &SecretNames) -> ValueExcerpt {
+fn excerpt(tree: &LiveTree, path: &ZnodePath, masks: &Masks<'_>) -> ValueExcerpt {
     let node = tree.find(path).map(|id| tree.content(id));
     let Some(node) = node.filter(|node| !node.is_unread()) else {
         return ValueExcerpt::Unreadable;
     };
-    let data = visible_data(path, &node.data, decrypted);
-    if data.len() > PROPERTIES_BYTES_MAX {
-        return ValueExcerpt::Large(data.len());
+    let shown = masks.shown(path, &node.data, tree);
+    if shown.data.len() > PROPERTIES_BYTES_MAX {
+        return ValueExcerpt::Large(shown.data.len());
     }
 
     // Mask the whole value before cutting it, or a secret could lose the context that identifies it.
-    let secrets = secrets_in(tree, path, data, names);
-    let lines: Vec<String> = match text_lines(data, secrets) {
+    let lines: Vec<String> = match shown.text() {
         Some(lines) => lines.into_iter().map(|(_, line)| line).collect(),
-        None => property_lines(data, secrets)
-            .into_iter()
-            .map(|(_, line)| line)
-            .collect(),
+        None => shown.properties().into_iter().map(|(_, line)| line).collect(),
     };
     let truncated = |line: &String| match line.char_indices().nth(EXCERPT_WIDTH_MAX) {
         Some((end, _)) => format!("{}...", &line[..end]),
@@ -268,7 +245,7 @@ fn excerpt(tree: &LiveTree, path: &ZnodePath, decrypted: &SecretPaths, names: &S
 }
 
 /// Reads the cluster's own znodes, leaving out those that may not be read: the tree is shown without them.
-async fn readable_cluster(session: &Session) -> Result<ClusterReading, ZkError> {
+pub(super) async fn readable_cluster(session: &Session) -> Result<ClusterReading, ZkError> {
     match zk::read_cluster(session, Depth::Versions).await {
         Err(ZkError::Denied { .. }) => match zk::read_cluster(session, Depth::Permitted).await {
             Err(ZkError::Denied { .. }) => Ok(ClusterReading::never_synced()),
@@ -286,82 +263,4 @@ fn is_managed(state: &ClusterState, path: &ZnodePath) -> bool {
 fn is_protected(state: &ClusterState, path: &ZnodePath) -> bool {
     let mut globs = state.protected.iter().filter_map(|glob| Glob::parse(glob).ok());
     globs.any(|glob| glob.matches(path))
-}
-
-/// Returns the managed znodes whose path or properties contain `text`, ignoring case. Masked values are not searched,
-/// because a hit would confirm a guess.
-///
-/// # Errors
-/// Fails on NoAuth or a lost session.
-pub async fn search(
-    session: &Session,
-    text: &str,
-    secret_names: &SecretNames,
-) -> Result<SearchReport, Problem> {
-    let cluster = readable_cluster(session).await?;
-    let roots = cluster.state.state().map(|state| &*state.roots);
-    let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
-    let empty = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
-    let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
-
-    let wanted = text.to_lowercase();
-    let decrypted = zk::decrypted(session).await?;
-    let has_it = |text: &str| text.to_lowercase().contains(&wanted);
-    let found = |node: &LiveNode, path: ZnodePath| {
-        let data = if decrypted.has(&path) { &[] } else { &node.data[..] };
-        let lines = property_lines(data, secrets_in(&tree, &path, data, secret_names)).into_iter();
-        let property = lines.map(|(_, line)| line).find(|line| has_it(line));
-        (property.is_some() || has_it(path.as_str())).then(|| Hit {
-            path: path.as_str().to_owned(),
-            property,
-        })
-    };
-
-    let nodes = tree.walk().filter(|id| !tree.content(*id).is_unread());
-    let mut searched = 0;
-    let hits = nodes.inspect(|_| searched += 1);
-    let hits = hits.filter_map(|id| found(tree.content(id), tree.path(id)));
-    let mut hits: Vec<Hit> = hits.take(HITS_MAX + 1).collect();
-    let has_more = hits.len() > HITS_MAX;
-    hits.truncate(HITS_MAX);
-    Ok(SearchReport {
-        text: printable(text).into_owned(),
-        searched,
-        hits,
-        has_more,
-    })
-}
-
-/// Returns how the data of a znode are masked, given a tree with its neighbors.
-fn secrets_in<'a>(tree: &LiveTree, path: &ZnodePath, data: &[u8], names: &'a SecretNames) -> Secrets<'a> {
-    let neighbors = Neighbors::of(path, |other| {
-        tree.find(other).map(|id| &tree.content(id).data[..])
-    });
-    Secrets::Masked(names)
-        .at(path, &[data])
-        .beside(Some(&neighbors), &[data])
-}
-
-fn text_lines(data: &[u8], secrets: Secrets<'_>) -> Option<Vec<NumberedLine>> {
-    let raw = Some(decode(data))
-        .filter(|data| matches!(data, NodeData::Raw(_)))?
-        .into_properties();
-    let (key, value) = raw.entries().first()?;
-    numbered_lines(key, value, secrets)
-}
-
-/// Returns the properties of a znode with their keys, as a plan shows them.
-fn property_lines(data: &[u8], secrets: Secrets<'_>) -> Vec<(String, String)> {
-    let options = DisplayOptions {
-        secrets,
-        value_width: None,
-        ..DisplayOptions::default()
-    };
-    let properties = decode(data).into_properties();
-    let lines = properties.iter().map(|(key, value)| {
-        let text = property_text(key, value, &[properties.entries()], &options);
-        (printable(&key.to_str_lossy()).into_owned(), text)
-    });
-    lines.collect()
 }

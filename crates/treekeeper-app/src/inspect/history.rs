@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::controller::store::{follow_ups, records, status};
-use treekeeper_core::promotion::VerdictState;
-use treekeeper_core::report::history::{Deployment, HistoryReport, KnownDeployment, SavedZnode};
+use treekeeper_core::promotion::{CommitChange, FailedChange, VerdictState};
+use treekeeper_core::report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
 use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
-use treekeeper_model::history::{Entry, HistoryRecord};
+use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{DesiredTree, RecordFault, Revision, SecretPaths};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
-use treekeeper_sync::plan::{Plan, between};
+use treekeeper_sync::plan::{Change, Plan, between};
 
 use crate::problem::Problem;
 use crate::repository::Repository;
@@ -24,6 +24,11 @@ use crate::zk::{self, Session, ZkError};
 /// # Errors
 /// Fails on NoAuth or a lost session.
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
+    Ok(read(session).await?.0)
+}
+
+/// Returns the report, and the entries that it was made of.
+async fn read(session: &Session) -> Result<(HistoryReport, Vec<HistoryRecord>), Problem> {
     // The history is readable even if the hosts are not.
     let cluster = async { Ok(zk::read_cluster(session, Depth::Permitted).await.ok()) };
     let ((recorded, edits_fault), stored, cluster) =
@@ -44,27 +49,27 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     let steps = follow_ups::observe(session, None).await?;
     let ledger = records::read(session).await?.ledger;
     report.failures_unknown = steps.log.fault().or(ledger.fault()).map(ToString::to_string);
-    let verdicts = ledger
-        .partial()
-        .into_iter()
-        .flatten()
-        .flat_map(|ledger| &ledger.verdicts);
-    let failed: Vec<&str> = verdicts
-        .filter(|verdict| verdict.state == VerdictState::Failed)
-        .map(|verdict| verdict.commit.as_str())
-        .chain(on_hosts.iter().map(|deploy| deploy.commit.as_str()))
-        .collect();
+    let ledger = ledger.partial().and_then(Option::as_deref);
 
-    for deployment in &mut report.deployments {
-        let Deployment::Known(known) = deployment else {
-            continue;
-        };
-        known.failed = known.is_deployment() && failed.contains(&&known.commit[..]);
+    // A verdict outranks the history's record of the hosts, which is all that a cluster without verdicts has.
+    let has_failed = |commit: &str| {
+        let verdict = Revision::parse(commit).and_then(|commit| ledger?.verdict(&commit));
+        let entries = recorded.iter().filter_map(|one| one.entry.as_ref().ok());
+        on_hosts
+            .as_ref()
+            .is_some_and(|deploy| deploy.commit.as_str() == commit)
+            || match verdict {
+                Some(verdict) => verdict.state == VerdictState::Failed,
+                None => has_failed_on_hosts(entries, commit),
+            }
+    };
+    for known in report.known_mut() {
+        known.failed = known.is_deployment() && has_failed(&known.commit);
         if let Ok(log) = steps.log.known() {
             known.note_failures(log);
         }
     }
-    Ok(report)
+    Ok((report, recorded))
 }
 
 /// Returns the entries of both rings, oldest first, and the fault if they lack those of the ring of edits.
@@ -89,14 +94,12 @@ async fn stored(session: &Session) -> Result<BTreeSet<PartName>, Problem> {
     }
 }
 
-/// A deployment and the commit that was deployed before it.
+/// A deployment, and the records that its changes are read with.
 #[derive(Clone, Debug)]
 pub struct SelectedDeployment {
     pub deployment: KnownDeployment,
     /// `None` if the entry is not a deployment.
     commit: Option<Revision>,
-    /// `None` for the first deployment.
-    before: Option<Revision>,
     /// The records up to this deployment.
     records: CommitRecords,
 }
@@ -106,8 +109,9 @@ pub struct SelectedDeployment {
 /// # Errors
 /// Fails if no readable entry has that number, and on NoAuth or a lost session.
 pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment, Problem> {
-    let (recorded, _) = recorded(session).await?;
-    let mut chosen = choose(&recorded, number).ok_or_else(|| {
+    let (mut report, recorded) = read(session).await?;
+    let deployment = report.known_mut().find(|known| known.number == number).cloned();
+    let mut chosen = deployment.and_then(|it| choose(it, &recorded)).ok_or_else(|| {
         Problem::absent(format!(
             "deployment {number} is not in the history or cannot be read"
         ))
@@ -117,12 +121,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
 
     // The deployment's changes must be masked at the znodes that hold decrypted data.
     chosen.records.secret = zk::decrypted(session).await?;
-    // Add the Solr reloads and `[[after_sync]]` commands that failed after the deployment.
-    let steps = follow_ups::observe(session, None).await?;
-    if let Ok(log) = steps.log.known() {
-        chosen.deployment.note_failures(log);
-    }
-    chosen.deployment.failures_unknown = steps.log.fault().map(ToString::to_string);
+    chosen.deployment.failures_unknown = report.failures_unknown;
 
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
@@ -140,17 +139,10 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
     Ok(chosen)
 }
 
-fn choose(recorded: &[HistoryRecord], number: u64) -> Option<SelectedDeployment> {
-    let place = recorded.iter().position(|one| one.number == number)?;
+fn choose(mut deployment: KnownDeployment, recorded: &[HistoryRecord]) -> Option<SelectedDeployment> {
+    let place = recorded.iter().position(|one| one.number == deployment.number)?;
     let entry = recorded[place].entry.as_ref().ok()?;
-    // After a stop or a pause, the entry says so instead of naming the commit.
-    let replaced = entry.from.as_deref().and_then(Revision::parse);
-    let earlier = recorded[..place]
-        .iter()
-        .rev()
-        .filter_map(|one| one.entry.as_ref().ok().filter(|entry| !entry.interrupted));
-    let before = replaced.or_else(|| earlier.filter_map(|entry| Revision::parse(&entry.commit)).next());
-    let deployment = KnownDeployment::of(&recorded[place], entry);
+    deployment.kept.clone_from(&entry.kept);
     Some(SelectedDeployment {
         commit: if deployment.is_deployment() {
             Some(Revision::parse(&entry.commit)?)
@@ -158,22 +150,89 @@ fn choose(recorded: &[HistoryRecord], number: u64) -> Option<SelectedDeployment>
             None
         },
         deployment,
-        before,
         records: CommitRecords::of(&recorded[..=place], SecretPaths::default()),
     })
 }
 
-/// Returns the changes of a deployment: the difference of the two commits, without any drift that it also repaired.
+/// Returns the changes of a deployment: the difference of the two commits, without any drift that it also repaired, and
+/// without the deletions that it left out. Only those znodes stay in its `kept`.
 ///
 /// # Errors
 /// Fails if a commit is not in the repository, or its files have errors.
-pub fn changes(chosen: &SelectedDeployment, repository: &Repository, rules: &Rules) -> Result<Plan, Problem> {
+pub fn changes(
+    chosen: &mut SelectedDeployment,
+    repository: &Repository,
+    rules: &Rules,
+) -> Result<Plan, Problem> {
+    let kept = std::mem::take(&mut chosen.deployment.kept);
     let Some(commit) = &chosen.commit else {
         return Ok(Plan::default());
     };
-    chosen
-        .records
-        .difference(chosen.before.as_ref(), commit, repository, rules)
+    let before = chosen.deployment.before.as_ref();
+    let mut plan = chosen.records.difference(before, commit, repository, rules)?;
+
+    let is_kept = |change: &mut Change| {
+        change.action() == "delete" && kept.iter().any(|path| path == change.path().as_str())
+    };
+    let undone = plan.changes.extract_if(.., is_kept);
+    chosen.deployment.kept = undone.map(|change| change.path().to_string()).collect();
+    Ok(plan)
+}
+
+/// Lists the commits of a deployment, or those that a rollback undid, and returns the older and the newer end of
+/// their range. Does nothing if the mirror lacks one.
+pub fn list_commits(
+    deployment: &mut KnownDeployment,
+    repository: &Repository,
+    listed_max: usize,
+) -> Option<[Revision; 2]> {
+    let mut ends = [deployment.before.clone()?, Revision::parse(&deployment.commit)?];
+    if deployment.kind == Kind::Rollback {
+        ends.reverse();
+    }
+    let (commits, count) = repository
+        .source(None)
+        .commits_between(&ends[0], &ends[1], listed_max)
+        .ok()?;
+
+    let included = |commit| IncludedCommit {
+        commit: Some(commit),
+        znodes: Vec::new(),
+        count: None,
+    };
+    deployment.included = commits.into_iter().map(included).collect();
+    deployment.included_count = Some(count);
+    Some(ends)
+}
+
+/// Adds the znodes of each commit to a deployment's list, as far as they could be attributed.
+pub fn attribute(deployment: &mut KnownDeployment, change: FailedChange) {
+    let Some(changes) = change.changes else {
+        return;
+    };
+    // Znodes without a commit may be those of any commit that has none.
+    if changes.iter().all(|change| change.commit.is_some()) {
+        for included in &mut deployment.included {
+            included.count = Some(0);
+        }
+    }
+    for CommitChange {
+        commit,
+        znodes,
+        count,
+    } in changes.into_iter().rev()
+    {
+        let listed = deployment.included.iter().position(|it| it.commit == commit);
+        let included = IncludedCommit {
+            commit,
+            znodes,
+            count: Some(count),
+        };
+        match listed {
+            Some(place) => deployment.included[place] = included,
+            None => deployment.included.push(included),
+        }
+    }
 }
 
 /// The records of a cluster that are needed to show its commits as it has deployed them.

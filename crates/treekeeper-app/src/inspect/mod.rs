@@ -10,6 +10,8 @@ pub mod browse;
 pub mod history;
 pub mod inventory;
 pub mod places;
+pub mod search;
+mod shown_data;
 pub(super) mod znode_comparison;
 
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};

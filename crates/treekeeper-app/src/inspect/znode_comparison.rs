@@ -11,6 +11,7 @@ use treekeeper_sync::plan::text_view::numbered_lines;
 use treekeeper_sync::plan::{DisplayOptions, Secrets};
 
 use super::blame_input::BlameInput;
+use super::shown_data::versions_at;
 
 /// The desired and the live properties of a znode, without the keys that belong to an application.
 pub(crate) struct ZnodeComparison<'a> {
@@ -57,7 +58,12 @@ impl<'a> ZnodeComparison<'a> {
             live,
             is_concealed: desired.encrypted.contains_key(path) || input.cluster.state.decrypted().has(path),
             is_sealed: is_sealed(desired, path),
-            secrets: secrets.beside(Some(&Neighbors::of(path, data_at)), &versions),
+            secrets: secrets.beside(
+                Some(&Neighbors::of(path, |other| {
+                    versions_at(other, &input.around, Some(desired))
+                })),
+                &versions,
+            ),
         }
     }
 
@@ -109,6 +115,7 @@ impl<'a> ZnodeComparison<'a> {
         PropertyReport {
             key: key.to_str_lossy().into_owned(),
             place,
+            last_change: None,
             text: text(&self.desired).unwrap_or_default(),
             live: (self.compared(Some(key)), text(&self.live)),
             lines: [&self.desired, &self.live].map(|properties| {

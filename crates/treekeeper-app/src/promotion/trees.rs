@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
@@ -97,14 +98,29 @@ impl TreeReader {
 
     /// Returns the znodes that a commit's `ignore` entries name without a wildcard; `None` if the mirror lacks it.
     pub async fn ignored_znodes(self, commit: Revision) -> Option<Vec<ZnodePath>> {
+        let tree = self.mirrored_tree(commit).await?;
+        Some(Vec::from_iter(tree.ownership.ignored_znodes()))
+    }
+
+    /// Returns the tree of a commit; `None` if the mirror lacks the commit, or its files have errors.
+    pub async fn mirrored_tree(self, commit: Revision) -> Option<DesiredTree> {
         let read = move || {
             Ok(self
                 .repository
                 .source(None)
                 .tree_in_mirror(&commit, &self.rules)?)
         };
-        let tree = blocking(read).await.ok()??;
-        Some(Vec::from_iter(tree.ownership.ignored_znodes()))
+        blocking(read).await.ok()?
+    }
+
+    /// Returns the names that are secret in addition to the built-in ones.
+    pub fn secret_names(&self) -> &SecretNames {
+        &self.rules.secret_names
+    }
+
+    /// Returns the ownership rules of a commit from the cache, without running git.
+    pub fn cached_ownership(&self, commit: &Revision) -> Option<Ownership> {
+        self.repository.source(None).cached_ownership(commit, &self.rules)
     }
 
     /// Returns how much of a failed change a commit would bring back; `None` if the change cannot be read.

@@ -196,6 +196,7 @@ impl Repository {
                 subject: escape(&found.subject),
                 date: Timestamp::from_second(found.seconds).map(utc).unwrap_or_default(),
                 signer: found.signer.map(|signer| escape(&signer)),
+                parents: found.parents,
                 page: commit_page(&self.options.url.to_string(), found.commit.as_str()),
             };
             (found.commit.to_string(), report)

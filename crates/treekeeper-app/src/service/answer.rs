@@ -173,8 +173,9 @@ impl Answer {
             (_, Format::Json) => return self.write_json(out, reader, items_max),
             (Answer::Plan(plan, _), Format::Markdown) => plan.markdown(reader),
             (Answer::Plan(plan, _), _) if plan.is_made() => return plan.write_text(out, style, view.full),
-            (Answer::Deployment(report, plan, _), _) => {
+            (Answer::Deployment(report, plan, commits), _) => {
                 writeln!(out, "{}", report.title())?;
+                out.write_str(&report.commit_lines(commits))?;
                 return plan.write_text(out, style, view.full);
             }
             (Answer::Status(answer), _) if answer.problem.is_none() => {

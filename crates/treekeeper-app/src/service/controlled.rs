@@ -390,7 +390,7 @@ impl ClusterService {
         Ok(ownership)
     }
 
-    fn trees(&self) -> Result<TreeReader, Problem> {
+    pub(super) fn trees(&self) -> Result<TreeReader, Problem> {
         Ok(TreeReader::new(self.repository()?, &self.syncer()?.policy.rules))
     }
 

@@ -13,6 +13,7 @@ mod hints;
 mod observe;
 mod offline;
 mod own_znodes;
+mod past;
 mod performed;
 mod query;
 mod retry;

@@ -11,7 +11,7 @@ use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{deploy, rollback};
 use treekeeper_core::promotion::CommitAction;
-use treekeeper_core::report::history::{Commits, Deployment};
+use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Intent, Revision, ZnodePath};
@@ -26,8 +26,9 @@ use crate::deploy::{restore, sync};
 use crate::engine::{self, Updates};
 use crate::files::private_file::random_key;
 use crate::inspect::blame::{BlameInput, blame};
+use crate::inspect::browse;
 use crate::inspect::places::{SourceLines, places};
-use crate::inspect::{browse, history};
+use crate::inspect::search::search;
 use crate::operate::hosts::{count_commits_behind, hosts};
 use crate::operate::{audit, lock, status};
 use crate::problem::Problem;
@@ -74,6 +75,12 @@ pub enum Query {
     /// The abbreviated values of these znodes; only for the dashboard.
     #[serde(skip)]
     Values(Vec<ZnodePath>),
+    /// A znode among its nearest siblings; only for the dashboard.
+    #[serde(skip)]
+    Siblings(ZnodePath),
+    /// The origin of a znode and of each of its properties; only for the dashboard.
+    #[serde(skip)]
+    Definition(ZnodePath),
     /// Solr's collections; only for the dashboard.
     #[serde(skip)]
     Collections,
@@ -322,56 +329,50 @@ impl ClusterService {
                 });
                 Answer::Hosts(counted.await?)
             }
-            Query::History => {
-                let report = history::history(session).await?;
-                let ids = report
-                    .deployments
-                    .iter()
-                    .filter_map(|deployment| match deployment {
-                        Deployment::Known(known) => Some(known.commit.clone()),
-                        Deployment::Unreadable { .. } => None,
-                    });
-                let commits = self.commits(ids.collect()).await;
-                Answer::History(report, commits)
-            }
+            Query::History => self.history(session).await?,
             Query::Deployment(number) => self.deployment(*number, session).await?,
             Query::Change(before, commit) => self.change(before.clone(), commit.clone(), session).await?,
             Query::Level(path, after) => Answer::Level(browse::level(session, path, after).await?),
-            Query::Values(paths) => Answer::Values(
-                browse::values(session, paths, &self.syncer()?.policy.rules.secret_names).await?,
-            ),
+            Query::Siblings(path) => Answer::Level(browse::siblings(session, path).await?),
+            Query::Values(paths) => Answer::Values(browse::values(session, paths, &self.trees()?).await?),
             Query::Collections => Answer::Collections(browse::collections(session).await?),
             Query::Reading => Answer::Reading(Box::new(self.read_cluster(session).await?)),
-            Query::Znode(path) => {
-                let policy = &self.syncer()?.policy;
-                let repository = self.repository()?;
-                let ownership = |commit: &_| repository.source(None).cached_ownership(commit, &policy.rules);
-                Answer::Znode(browse::znode(session, path, &policy.rules.secret_names, ownership).await?)
-            }
+            Query::Znode(path) => Answer::Znode(browse::znode(session, path, &self.trees()?).await?),
             Query::Blame { path, key, revision } => {
                 let input = BlameInput::read(session, path).await?;
-                let key = key.clone();
-                let wanted = input.wanted(revision.as_deref())?;
-                let (repository, rules) =
-                    self.repository()?
-                        .as_deployed(&wanted, &input.history, &self.syncer()?.policy.rules);
-                let source = repository.source(Some(&wanted));
-                let source = if revision.is_none() {
-                    source.with_quick_fetch()
-                } else {
-                    source
-                };
-
-                let reading = move || blame(&input, source, key.as_deref(), &rules);
-                Answer::Blame(blocking(reading).await?)
+                self.blame(input, key.clone(), revision.as_deref()).await?
             }
-            Query::Search(text) => Answer::Search(
-                browse::search(session, text, &self.syncer()?.policy.rules.secret_names).await?,
-            ),
+            Query::Definition(path) => {
+                let mut input = BlameInput::read(session, path).await?;
+                input.blames_properties = true;
+                self.blame(input, None, None).await?
+            }
+            Query::Search(text) => Answer::Search(search(session, text, &self.trees()?).await?),
             Query::Status { .. } | Query::Monitor | Query::Plan(_) | Query::Drift(_) => {
                 unreachable!("it runs operations")
             }
         })
+    }
+
+    async fn blame(
+        &self,
+        input: BlameInput,
+        key: Option<String>,
+        revision: Option<&str>,
+    ) -> Result<Answer, Problem> {
+        let wanted = input.wanted(revision)?;
+        let (repository, rules) =
+            self.repository()?
+                .as_deployed(&wanted, &input.history, &self.syncer()?.policy.rules);
+        let source = repository.source(Some(&wanted));
+        let source = if revision.is_none() {
+            source.with_quick_fetch()
+        } else {
+            source
+        };
+
+        let reading = move || blame(&input, source, key.as_deref(), &rules);
+        Ok(Answer::Blame(blocking(reading).await?))
     }
 
     /// Returns the subjects and authors of those commits that the mirror has; it needs no ZooKeeper.
@@ -539,49 +540,6 @@ impl ClusterService {
             return Err(status::unmanaged(within, deployed.revision.as_str()));
         }
         Ok(receipt)
-    }
-
-    async fn change(
-        &self,
-        before: Option<Revision>,
-        commit: Revision,
-        session: &Session,
-    ) -> Result<Answer, Problem> {
-        let repository = self.repository()?.clone();
-        let rules = self.syncer()?.policy.rules.clone();
-        let records = history::CommitRecords::read(session).await?;
-        blocking(move || {
-            let plan = records.difference(before.as_ref(), &commit, &repository, &rules)?;
-            Ok(Answer::Plan(
-                MaskedPlan::done(plan, &rules.secret_names, random_key()),
-                SourceLines::new(),
-            ))
-        })
-        .await
-    }
-
-    async fn deployment(&self, number: u64, session: &Session) -> Result<Answer, Problem> {
-        let chosen = history::chosen(session, number).await?;
-        let commits = self.commits(vec![chosen.deployment.commit.clone()]).await;
-        let repository = self.repository.clone();
-        let rules = self.syncer()?.policy.rules.clone();
-        blocking(move || {
-            let changes = || history::changes(&chosen, &repository?, &rules);
-            let (plan, warning) = match chosen.deployment.is_deployment().then(changes).transpose() {
-                // The backup is needed most when git no longer has the commit.
-                Err(problem) if chosen.deployment.saved > 0 => {
-                    (None, Some(format!("cannot show the commit's changes: {problem}")))
-                }
-                plan => (plan?, None),
-            };
-
-            let mut plan = MaskedPlan::done(plan.unwrap_or_default(), &rules.secret_names, random_key());
-            if let Some(warning) = warning {
-                plan.warn(warning);
-            }
-            Ok(Answer::Deployment(Box::new(chosen.deployment), plan, commits))
-        })
-        .await
     }
 }
 

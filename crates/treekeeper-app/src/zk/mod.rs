@@ -71,5 +71,5 @@ pub use read::{
 pub use servers::split;
 pub use session::{Session, SessionKey};
 pub use treekeeper_sync::exchange::ReadMethod;
-pub use view::{Children, Znode, children_after, read_znode};
+pub use view::{Children, Znode, children_around, read_znode};
 pub use watch::ClusterWatches;

@@ -53,21 +53,24 @@ pub async fn read_znode(session: &Session, path: &ZnodePath) -> Result<Znode, Zk
     })
 }
 
-/// Reads up to `shown_max` children of a znode whose names come after `after`.
+/// Reads a znode's last `up_to_max` children whose names come up to `name`, and the first `after_max` after it.
 ///
 /// # Errors
 /// No such znode, NoAuth, a lost session, the request deadline.
-pub async fn children_after(
+pub async fn children_around(
     session: &Session,
     path: &ZnodePath,
-    after: &str,
-    shown_max: usize,
+    name: &str,
+    up_to_max: usize,
+    after_max: usize,
 ) -> Result<Children, ZkError> {
     let list = || session.client.get_children(path.as_str());
     let mut names = session.repeat("listing", path.as_str(), list).await?;
     names.sort_unstable();
     let total = names.len();
-    let first = names.partition_point(|name| name.as_str() <= after);
+    let next = names.partition_point(|other| other.as_str() <= name);
+    let first = next.saturating_sub(up_to_max);
+    let shown_max = next - first + after_max;
     let shown: Vec<String> = names.into_iter().skip(first).take(shown_max).collect();
     let has_more = first + shown.len() < total;
 

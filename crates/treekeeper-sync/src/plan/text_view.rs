@@ -26,6 +26,16 @@ pub fn numbered_lines(key: &Text, value: &Value, secrets: Secrets<'_>) -> Option
     Some(MaskedText::new(text, secrets).lines)
 }
 
+/// Like [`numbered_lines`], for one of several properties, which can mark each other as secret.
+pub fn numbered_lines_among(
+    key: &Text,
+    value: &Value,
+    all: &[(Text, Value)],
+    secrets: Secrets<'_>,
+) -> Option<Vec<NumberedLine>> {
+    numbered_lines(key, value, secrets.among(&[all]))
+}
+
 /// Returns the text of a value, unless it is binary or masked as a whole.
 pub(super) fn shown_text<'v>(key: &Text, value: &'v Value, secrets: Secrets<'_>) -> Option<&'v str> {
     let text = match value {

@@ -112,6 +112,9 @@ pub struct PropertyReport {
     /// The lines of the files and of the live znode, secrets masked, if the property is a text.
     #[serde(skip)]
     pub lines: [Option<Vec<NumberedLine>>; 2],
+    /// The last change of the property's line, if that was looked up.
+    #[serde(skip)]
+    pub last_change: Option<ChangeReport>,
 }
 
 /// The definition of a znode or one of its properties, with its history and its live state.

@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
-use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{brief_duration, counted, listed, phrase, printable};
+use treekeeper_model::subjects::{named_commit, quoted_subject};
+use treekeeper_model::{Revision, brief_duration, counted, listed, phrase, printable};
 use treekeeper_sync::plan::Counts;
 
 use crate::report::hint::Invocation;
@@ -83,7 +83,20 @@ pub struct KnownDeployment {
     /// Whether the deployment wrote its backup but did not finish. The counts then come from its plan.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub interrupted: bool,
-    /// Whether the commit is known to have failed in this cluster; only in the list.
+    /// The commits that the deployment brought, or that a rollback undid, newest first. Absent if that is only
+    /// `commit`, or if git cannot tell.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub included: Vec<IncludedCommit>,
+    /// The number of all those commits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub included_count: Option<usize>,
+    /// The commit that was deployed before.
+    #[serde(skip)]
+    pub before: Option<Revision>,
+    /// The znodes that the commit deletes, and that the deployment kept for other clients' znodes below them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
+    /// Whether the commit is known to have failed in this cluster.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
     /// The znodes in the backup, if they were requested and the backup is still stored.
@@ -100,6 +113,19 @@ pub struct KnownDeployment {
     pub is_automatic: bool,
     #[serde(skip)]
     sync_id: String,
+}
+
+/// One of the commits of a deployment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct IncludedCommit {
+    /// Null for the znodes that no listed commit accounts for.
+    pub commit: Option<Revision>,
+    /// The first znodes of the deployment that the commit has changed; only for a single entry.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub znodes: Vec<String>,
+    /// The number of all those znodes; absent if they were not looked up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<usize>,
 }
 
 /// A znode in a backup; never its content.
@@ -131,6 +157,29 @@ pub struct CommitReport {
     /// The commit's page on the forge, if the repository is on a server.
     #[serde(skip)]
     pub page: Option<String>,
+    #[serde(skip)]
+    pub parents: Vec<Revision>,
+}
+
+impl CommitReport {
+    /// Returns the author's name without the email address.
+    pub fn author_name(&self) -> &str {
+        self.author
+            .rsplit_once(" <")
+            .map_or(&self.author, |(name, _)| name)
+    }
+}
+
+impl IncludedCommit {
+    /// Describes the commit's znodes, if they were looked up; safe to print.
+    pub fn znodes_text(&self) -> Option<String> {
+        let named = printable(&self.znodes.join(", ")).into_owned();
+        Some(match self.count?.saturating_sub(self.znodes.len()) {
+            _ if named.is_empty() => "no znode".to_owned(),
+            0 => named,
+            more => format!("{named} and {}", counted(more, "more znode")),
+        })
+    }
 }
 
 /// The most older backups that are listed by number.
@@ -145,10 +194,11 @@ impl HistoryReport {
     /// `converged` is the commit that all hosts run now, and since when.
     pub fn of(recorded: &[HistoryRecord], mut converged: Option<(String, i64)>) -> HistoryReport {
         let mut deployments = Vec::new();
-        for one in recorded.iter().rev() {
+        for (place, one) in recorded.iter().enumerate().rev() {
             let mut deployment = Deployment::of(one);
             if let (Deployment::Known(known), Ok(entry)) = (&mut deployment, &one.entry) {
                 if known.is_deployment() {
+                    known.before = commit_before(entry, &recorded[..place]);
                     let own = converged.take().filter(|(commit, _)| *commit == known.commit);
                     let since = own.map(|(_, at_ms)| at_ms.saturating_sub(one.created_ms));
                     known.converge_ms = since.filter(|ms| *ms >= 0);
@@ -164,6 +214,16 @@ impl HistoryReport {
             edits_unknown: None,
             failures_unknown: None,
         }
+    }
+
+    /// Returns the readable entries, newest first.
+    pub fn known_mut(&mut self) -> impl Iterator<Item = &mut KnownDeployment> {
+        self.deployments
+            .iter_mut()
+            .filter_map(|deployment| match deployment {
+                Deployment::Known(known) => Some(known),
+                Deployment::Unreadable { .. } => None,
+            })
     }
 
     /// Returns the report as text for people; `None` without deployments.
@@ -257,6 +317,10 @@ impl KnownDeployment {
             not_saved_reason: entry.not_saved_reason.clone(),
             evicted: entry.evicted.clone(),
             interrupted: entry.interrupted,
+            included: Vec::new(),
+            included_count: None,
+            before: None,
+            kept: Vec::new(),
             failed: false,
             backup: Vec::new(),
             failures: Vec::new(),
@@ -264,6 +328,73 @@ impl KnownDeployment {
             is_automatic: entry.automatic,
             sync_id: entry.sync_id.clone(),
         }
+    }
+
+    /// Returns whether the deployment may have changes of other commits than its own.
+    pub fn has_other_commits(&self, commits: &Commits) -> bool {
+        let parents = commits.get(&self.commit).map(|commit| &commit.parents);
+        self.before.as_ref().is_some_and(|before| {
+            before.as_str() != self.commit && parents.is_some_and(|parents| parents[..] != [before.clone()])
+        })
+    }
+
+    /// Returns the words before the name of a deployment's last commit, if it has others.
+    pub fn range_words(&self, commits: &Commits) -> Option<String> {
+        if self.kind == Kind::Rollback || !self.has_other_commits(commits) {
+            return None;
+        }
+        match self.included_count {
+            Some(0 | 1) => None,
+            Some(count) => Some(format!("{count} commits up to")),
+            None => Some("commits up to".to_owned()),
+        }
+    }
+
+    /// Returns the lines that list the deployment's commits with their authors and znodes; safe to print.
+    pub fn commit_lines(&self, commits: &Commits) -> String {
+        let mut text = String::new();
+        if !self.included.is_empty() {
+            text += if self.kind == Kind::Rollback {
+                "Undone commits:\n"
+            } else {
+                "Commits:\n"
+            };
+        }
+        for included in &self.included {
+            let known = included.commit.as_ref().and_then(|id| commits.get(id.as_str()));
+            text += &match (&included.commit, known) {
+                (Some(id), Some(known)) => format!(
+                    "  {} by {}",
+                    named_commit(id.as_str(), Some(&known.subject)),
+                    known.author_name()
+                ),
+                (Some(id), None) => format!("  {id:.12}"),
+                (None, _) => "  other commits".to_owned(),
+            };
+            text.extend(included.znodes_text().map(|znodes| format!(": {znodes}")));
+            text.push('\n');
+        }
+        if self.unlisted_commits() > 0 {
+            text += &format!("  and {}\n", counted(self.unlisted_commits(), "more commit"));
+        }
+        text
+    }
+
+    /// Returns how many of the deployment's commits are not in `included`.
+    pub fn unlisted_commits(&self) -> usize {
+        let listed = self.included.iter().filter(|it| it.commit.is_some()).count();
+        self.included_count.unwrap_or(0).saturating_sub(listed)
+    }
+
+    /// Returns the sentences about differences between the commits that the deployment did not write; safe to print.
+    pub fn kept_sentences(&self) -> impl Iterator<Item = String> {
+        let sentence = |path: &String| {
+            format!(
+                "{} was kept, because it contained other clients' znodes.",
+                printable(path)
+            )
+        };
+        self.kept.iter().map(sentence)
     }
 
     /// Adds the steps that failed after the deployment.
@@ -284,7 +415,13 @@ impl KnownDeployment {
             ..
         } = self;
         let mark = if self.failed { "failed  " } else { "" };
-        let subject = commits.get(commit).map(|commit| quoted_subject(&commit.subject));
+        let range = self
+            .range_words(commits)
+            .map(|words| words + " ")
+            .unwrap_or_default();
+        let subject = commits
+            .get(commit)
+            .map(|commit| range + &quoted_subject(&commit.subject));
         let heading = printable(&format!("#{number:<digits$}  {commit:12.12}  {mark}")).into_owned();
 
         let mut changes = format!("+{created} ~{changed} -{deleted}{}", and_acls(self.acls));
@@ -318,6 +455,11 @@ impl KnownDeployment {
     pub fn closing_lines(&self, reader: &Invocation) -> String {
         [self.sum()]
             .into_iter()
+            .chain(self.kept_sentences())
+            .chain(
+                self.failed
+                    .then(|| "The commit has failed in this cluster.".to_owned()),
+            )
             .chain(self.failures.iter().map(|why| format!("Afterwards, {why}.")))
             .chain(
                 self.failures_unknown
@@ -416,6 +558,15 @@ impl Deployment {
             Ok(entry) => Deployment::Known(KnownDeployment::of(recorded, entry)),
         }
     }
+}
+
+/// Returns the commit that was deployed before an entry, given the earlier entries.
+fn commit_before(entry: &Entry, earlier: &[HistoryRecord]) -> Option<Revision> {
+    // After a stop or a pause, the entry says so instead of naming the commit.
+    let replaced = entry.from.as_deref().and_then(Revision::parse);
+    let earlier = earlier.iter().rev().filter_map(|one| one.entry.as_ref().ok());
+    let mut finished = earlier.filter(|entry| !entry.interrupted);
+    replaced.or_else(|| finished.find_map(|entry| Revision::parse(&entry.commit)))
 }
 
 /// Cuts a line to the width of the text, and ends it.

@@ -74,6 +74,19 @@ pub struct SearchReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Hit {
     pub path: String,
-    /// The first property that contains the text, secrets masked; none if only the path contains it.
+    /// The first property or line that contains the text, secrets masked; none if only the path contains it.
     pub property: Option<String>,
+    /// The first lines that contain the text, if the value has several.
+    pub lines: Vec<HitLine>,
+    /// The number of all such lines.
+    pub line_count: usize,
+}
+
+/// A line that matches a search.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct HitLine {
+    /// The line number, starting at 1.
+    pub number: usize,
+    /// The line with its secrets masked, or the part of a long one around the hit.
+    pub text: String,
 }

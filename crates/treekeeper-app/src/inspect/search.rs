@@ -1,0 +1,149 @@
+//! Searches the paths and the shown data of the managed znodes. Masked values are not searched, because a hit would
+//! confirm a guess.
+
+use treekeeper_core::report::znode::{Hit, HitLine, SearchReport};
+use treekeeper_model::{LiveNode, Tree, decode, printable};
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines_among};
+
+use super::browse::readable_cluster;
+use super::shown_data::{Masks, ShownData};
+use crate::problem::Problem;
+use crate::promotion::trees::TreeReader;
+use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
+
+/// The maximum number of search results, and of the lines of each.
+const HITS_MAX: usize = 200;
+const LINES_MAX: usize = 5;
+/// The most characters that are shown of a line, and how many of them may precede the hit.
+const WIDTH_MAX: usize = 200;
+const LEAD_MAX: usize = 60;
+
+/// A search text.
+struct Pattern {
+    lowercase: String,
+    plain: String,
+}
+
+/// Returns the managed znodes whose path or data contain `text`, ignoring case and the notation of values.
+///
+/// # Errors
+/// Fails on NoAuth or a lost session.
+pub async fn search(session: &Session, text: &str, trees: &TreeReader) -> Result<SearchReport, Problem> {
+    let cluster = readable_cluster(session).await?;
+    let roots = cluster.state.state().map(|state| &*state.roots);
+    let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
+    let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+    let masks = Masks::read(
+        session,
+        trees,
+        cluster.deployed(),
+        tree.walk().map(|id| tree.path(id)),
+    )
+    .await?;
+
+    let pattern = Pattern::new(text);
+    let mut report = SearchReport {
+        text: printable(text).into_owned(),
+        searched: 0,
+        hits: Vec::new(),
+        has_more: false,
+    };
+    for id in tree.walk().filter(|id| !tree.content(*id).is_unread()) {
+        let path = tree.path(id);
+        report.searched += 1;
+        let Some(hit) = pattern.hit(masks.shown(&path, &tree.content(id).data, &tree)) else {
+            continue;
+        };
+        if report.hits.len() == HITS_MAX {
+            report.has_more = true;
+            break;
+        }
+        report.hits.push(hit);
+    }
+    Ok(report)
+}
+
+impl Pattern {
+    fn new(text: &str) -> Pattern {
+        Pattern {
+            lowercase: text.to_lowercase(),
+            plain: plain(text),
+        }
+    }
+
+    fn is_in(&self, line: &str) -> bool {
+        line.to_lowercase().contains(&self.lowercase)
+            || (!self.plain.is_empty() && plain(line).contains(&self.plain))
+    }
+
+    /// Returns the hit in a znode, if there is one.
+    fn hit(&self, shown: ShownData<'_>) -> Option<Hit> {
+        let (property, lines) = match shown.text() {
+            Some(text) => (None, self.lines(text)),
+            None => self.in_properties(shown),
+        };
+        let property = property.or_else(|| Some(lines.first()?.text.clone()));
+        let is_found = property.is_some() || shown.path.as_str().to_lowercase().contains(&self.lowercase);
+        is_found.then(|| Hit {
+            path: shown.path.as_str().to_owned(),
+            property,
+            line_count: lines.len(),
+            lines: lines.into_iter().take(LINES_MAX).collect(),
+        })
+    }
+
+    /// Returns the first property that matches, with the matching lines of its value if that has several.
+    fn in_properties(&self, shown: ShownData<'_>) -> (Option<String>, Vec<HitLine>) {
+        let properties = shown.properties();
+        let Some(place) = properties.iter().position(|(_, line)| self.is_in(line)) else {
+            return (None, Vec::new());
+        };
+
+        let all = decode(shown.data).into_properties();
+        let (key, value) = &all.entries()[place];
+        let text = numbered_lines_among(key, value, all.entries(), shown.secrets);
+        (
+            Some(self.excerpt(&properties[place].1)),
+            self.lines(text.unwrap_or_default()),
+        )
+    }
+
+    fn lines(&self, text: Vec<NumberedLine>) -> Vec<HitLine> {
+        let mut found = Vec::new();
+        for (number, line) in text {
+            if self.is_in(&line) {
+                let text = self.excerpt(&printable(line.trim()));
+                found.push(HitLine { number, text });
+            }
+        }
+        found
+    }
+
+    /// Returns a line, or the part of a long one around the hit.
+    fn excerpt(&self, line: &str) -> String {
+        let length = line.chars().count();
+        if length <= WIDTH_MAX {
+            return line.to_owned();
+        }
+        let lowercase = line.to_lowercase();
+        let before = lowercase
+            .find(&self.lowercase)
+            .map_or(0, |at| lowercase[..at].chars().count());
+        let start = before.saturating_sub(LEAD_MAX);
+        format!(
+            "{}{}{}",
+            if start > 0 { "..." } else { "" },
+            String::from_iter(line.chars().skip(start).take(WIDTH_MAX)),
+            if start + WIDTH_MAX < length { "..." } else { "" }
+        )
+    }
+}
+
+/// Returns a text without the differences between notations, so that `"max": 50` and `max=50` both equal `max = 50`.
+fn plain(text: &str) -> String {
+    let unquoted = text.to_lowercase().replace(['"', '\'', '\\'], "");
+    Vec::from_iter(unquoted.split([':', '=']).map(str::trim)).join("=")
+}

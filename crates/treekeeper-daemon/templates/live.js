@@ -1,208 +1,181 @@
-// Keeps a page up to date; every page works without it.
+// Keeps a page current, or says that it is not. On any news, the page asks for itself and shows what it gets.
 //
 // One tab of a browser listens to the server and passes the news on to the others. Nobody listens while hidden.
 "use strict";
 (() => {
-  // The script is at BASE/assets/, also below the path of a proxy.
-  const BASE = new URL("..", document.currentScript.src).pathname;
-  const CHANNEL = `treekeeper${BASE}`;
-  const WAIT_MIN = 1000;
-  const WAIT_MAX = 60000;
-  // News can be missed, and an answer may be older than the news: nothing stays wrong for longer.
-  const RENEW_MS = 60000;
-  const PRESS_MAX = 30000;
-  // The server's clock may be ahead of the browser's.
-  const SKEW_SECONDS = 5;
-  const all = (selector, root = document) => [...root.querySelectorAll(selector)];
-  const parse = async (answer) => new DOMParser().parseFromString(await answer.text(), "text/html");
-  const news = document.getElementById("news");
-  const channel = new BroadcastChannel(CHANNEL);
-  let stop = null;
-  // The generation of what is shown: the server names what changed after it.
-  let last = document.getElementById("main").dataset.generation;
-  let isOver = false;
+  const main = document.querySelector("main[data-renewal]");
+  if (!main) return;
 
-  function say(text) {
+  const SCRIPT = document.currentScript.src;
+  // The script is at BASE/assets/, also below the path of a proxy.
+  const BASE = new URL("..", SCRIPT).pathname;
+  const REFRESH = { "Treekeeper-Refresh": "1", Accept: "text/html" };
+  // In milliseconds. The server sends a sign of life every 5 s; without one, the page asks, and then gives up.
+  const QUIET_MAX = 8000;
+  const SILENT_MAX = 18000;
+  const ANSWER_MAX = 30000;
+  const POLL = 2000;
+  // News can be missed.
+  const AGE_MAX = 60000;
+  const PRESS_MAX = 15000;
+  const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+  const header = document.querySelector("header");
+  const news = document.getElementById("news");
+  const channel = new BroadcastChannel(`treekeeper${BASE}`);
+  const isKept = () => main.dataset.renewal === "kept";
+
+  let generation = main.dataset.generation;
+  let aliveAt = Date.now();
+  let askedAt = aliveAt;
+  let pressedUntil = 0;
+  let hasNews = false;
+  let isAsking = false;
+  let isStale = false;
+  let isOver = false;
+  let listening = null;
+
+  function say(text, label, address) {
     news.textContent = text;
     news.hidden = !text;
+    if (label) news.append(Object.assign(document.createElement("a"), { textContent: label, href: address }));
   }
 
-  // Times are read as ages, and commands can be copied.
-  function span(seconds) {
-    if (seconds < 90) return `${Math.floor(seconds)} s`;
-    if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
-    if (seconds < 129600) return `${Math.round(seconds / 3600)} h`;
-    return `${Math.round(seconds / 86400)} days`;
-  }
-  function age(time) {
-    const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
-    if (Number.isNaN(seconds)) return null;
-    if (time.classList.contains("end")) return seconds < 0 ? `for another ${span(-seconds)}` : `until ${span(seconds)} ago`;
-    return seconds < -SKEW_SECONDS ? `in ${span(-seconds)}` : `${span(Math.max(seconds, 0))} ago`;
-  }
-  function date() {
-    for (const time of all("time")) {
-      time.title ||= time.textContent;
-      time.textContent = age(time) ?? time.title;
-    }
-  }
-  function dress(root) {
-    date();
-    for (const command of all(".command", root)) {
-      const button = document.createElement("button");
-      button.type = "button";
-      button.className = "plain";
-      button.textContent = "Copy";
-      button.addEventListener("click", async () => {
-        await navigator.clipboard.writeText(command.querySelector("code").textContent);
-        button.textContent = "Copied";
-      });
-      command.append(" ", button);
+  function markStale(why) {
+    if (isStale) return;
+    isStale = true;
+    say(`${why} This page has not been current since ${new Date(aliveAt).toLocaleString()}; reconnecting.`);
+    document.body.classList.add("stale");
+    for (const part of all("#parts")) part.remove();
+    for (const state of all("#state")) {
+      Object.assign(state, { className: "tag plain", textContent: "unknown" });
+      sent.delete(state);
     }
   }
 
-  // Puts a new part of the page in the place of the old one; what is open or focused stays so, and what the server sends
-  // again as it was is left alone.
-  const sent = new WeakMap();
-  function replace(old, fresh) {
-    if (sent.get(old) === fresh.innerHTML) return;
-    sent.set(fresh, fresh.innerHTML);
-    const focused = old.contains(document.activeElement) ? document.activeElement : null;
-    for (const details of all("details[id]", old)) {
-      const same = fresh.querySelector(`#${details.id}`);
-      if (same) same.open = details.open;
-    }
-    old.replaceWith(fresh);
-    dress(fresh);
-    const mark = focused && (focused.getAttribute("href") || focused.textContent);
-    const same = mark && all("a, button, summary", fresh).find((it) => mark === (it.getAttribute("href") || it.textContent));
-    if (same) same.focus({ preventScroll: true });
+  // Gives an element new children. Those that the server sends again stay, with their input, and so do the focus and
+  // the open details.
+  const sent = new WeakMap([...header.children, ...main.children].map((part) => [part, part.outerHTML]));
+  function merge(parent, fresh) {
+    const mark = (element) => element.getAttribute("href") || element.textContent;
+    const focused = document.activeElement;
+    const details = all("details[id]", parent);
+    const old = [...parent.children];
+    const parts = [...fresh.children].map((part) => {
+      sent.set(part, part.outerHTML);
+      const place = old.findIndex((it) => sent.get(it) === sent.get(part));
+      return place < 0 ? part : old.splice(place, 1)[0];
+    });
+    for (const part of old) part.remove();
+    parts.forEach((part, place) => parent.children[place] === part || parent.insertBefore(part, parent.children[place]));
+    for (const { id, open } of details) document.getElementById(id)?.toggleAttribute("open", open);
+    if (!focused.isConnected) all("a, button, summary", parent).find((it) => mark(it) === mark(focused))?.focus({ preventScroll: true });
   }
 
-  // A click is lost if its target is replaced or moved while the button is down. A release can go unreported, as
-  // behind a context menu, so a press delays the news only for a while.
-  let pressedUntil = 0;
-  addEventListener("pointerdown", () => (pressedUntil = Date.now() + PRESS_MAX));
-  for (const end of ["pointerup", "pointercancel", "contextmenu"]) addEventListener(end, () => (pressedUntil = 0));
+  function show(page, fresh) {
+    merge(header, page.querySelector("header"));
+    main.className = fresh.className;
+    isStale = false;
+    document.body.classList.remove("stale");
+    say("");
+    if (!isKept()) {
+      // The daemon was upgraded.
+      if (!all("script", page).some((it) => it.src.endsWith(SCRIPT.split("/").pop()))) return location.reload();
+      merge(main, fresh);
+      Object.assign(main.dataset, fresh.dataset);
+      document.title = page.title;
+    } else if (main.dataset.shown && main.dataset.shown !== fresh.dataset.shown) {
+      say("This preview is out of date. ", "Show the new preview", main.dataset.source);
+    }
+    document.dispatchEvent(new Event("renewed"));
+  }
 
-  let due = null;
-  const topics = new Set();
-  function renew(changed) {
-    changed.forEach((topic) => topics.add(topic));
-    // News come in groups.
-    due ??= setTimeout(async () => {
-      due = null;
-      const asked = new Set(topics);
-      topics.clear();
-      const isAsked = (part) => asked.has("all") || part.dataset.live.split(" ").some((topic) => asked.has(topic));
-      const parts = all("[data-live]").filter(isAsked);
-      if (!parts.length || document.hidden || isOver) return;
-      try {
-        const answer = await fetch(location.href, { headers: { Accept: "text/html" } });
-        if (answer.redirected || answer.status === 401) return tell({ over: true });
-        if (!answer.ok) return;
-        const page = await parse(answer);
-        if (Date.now() < pressedUntil) return renew([...asked]);
-        for (const part of parts) {
-          const fresh = page.getElementById(part.id);
-          if (fresh) replace(part, document.adoptNode(fresh));
-        }
-      } catch {
-        // Whoever listens says that the server is away.
+  async function renew() {
+    [hasNews, isAsking, askedAt] = [false, true, Date.now()];
+    try {
+      const answer = await fetch(isKept() ? main.dataset.source : location.href, { headers: REFRESH, signal: AbortSignal.timeout(ANSWER_MAX) });
+      if (answer.status === 401 || (answer.redirected && answer.url.includes("/login"))) return tell({ isOver: true });
+      const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+      const fresh = page.querySelector("main[data-generation]");
+      // A click is lost if its target is replaced while the button is down.
+      if (answer.status === 429 || Date.now() < pressedUntil || Date.now() - askedAt > SILENT_MAX) hasNews = true;
+      else if (!fresh) markStale(`The server is not responding (${answer.status}).`);
+      else if (!isOver) {
+        aliveAt = askedAt;
+        show(page, fresh);
       }
-    }, 200);
+    } catch {
+      markStale("The server is not responding.");
+    } finally {
+      isAsking = false;
+    }
+  }
+
+  // A timer also runs after a sleep, and coalesces the news.
+  function tick() {
+    const now = Date.now();
+    if (now - aliveAt > SILENT_MAX) markStale("The server is not responding.");
+    if (document.hidden || isAsking || isOver) return;
+    const isPolled = isStale || main.dataset.renewal === "polled" || now - aliveAt > QUIET_MAX;
+    // The refresh of a form repeats its dry runs.
+    const pause = hasNews && !isKept() ? POLL / 2 : hasNews || isPolled ? POLL : AGE_MAX;
+    if (now - askedAt >= pause) renew();
   }
 
   function hear(message) {
-    if (message.over) {
+    if (message.isOver) {
+      markStale("");
       isOver = true;
-      stop?.abort();
-      say("Your session has expired. ");
-      const link = document.createElement("a");
-      link.href = location.href;
-      link.textContent = "Sign in";
-      news.append(link);
-    } else if (message.lost) {
-      say("The server is not responding. This page shows the last known state; reconnecting.");
-    } else if (message.found) {
-      say("");
+      listening?.abort();
+      return say("Your session has expired. ", "Sign in", isKept() ? main.dataset.source : location.href);
     }
-    if (message.last) last = message.last;
-    if (message.changed) renew(message.changed);
+    hasNews ||= message.generation !== generation || Date.now() - aliveAt > SILENT_MAX;
+    generation = message.generation;
+    if (!hasNews && !isAsking && !isStale) aliveAt = Date.now();
   }
+
   function tell(message) {
     channel.postMessage(message);
     hear(message);
   }
 
-  async function read(body) {
-    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-    let text = "";
-    for (;;) {
-      const { done, value } = await reader.read();
-      if (done) return;
-      text += value;
-      const events = text.split("\n\n");
-      text = events.pop();
-      for (const event of events) {
-        const id = /^id: (.+)$/m.exec(event);
-        const data = /^data: (.+)$/m.exec(event);
-        if (id && data) tell({ last: id[1], changed: JSON.parse(data[1]) });
-      }
+  // Reads one stream of events, until it ends or stays silent.
+  async function read(signal) {
+    const silence = new AbortController();
+    let timer = setTimeout(() => silence.abort(), QUIET_MAX);
+    const headers = { ...REFRESH, "Last-Event-ID": generation };
+    const answer = await fetch(`${BASE}api/v1/events`, { headers, signal: AbortSignal.any([signal, silence.signal]) });
+    if (answer.status === 401 || answer.status === 403) return tell({ isOver: true });
+    if (!answer.headers.get("content-type").includes("event-stream")) return;
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      clearTimeout(timer);
+      timer = setTimeout(() => silence.abort(), QUIET_MAX);
+      tell({ generation: [...chunk.value.matchAll(/^id: (.+)$/gm)].pop()?.[1] ?? generation });
     }
   }
 
   async function listen(signal) {
-    let wait = WAIT_MIN;
-    while (!signal.aborted && !isOver) {
-      try {
-        const answer = await fetch(`${BASE}api/v1/events`, { signal, headers: { "Last-Event-ID": last } });
-        if (answer.status === 401 || answer.status === 403) return tell({ over: true });
-        if (answer.ok) {
-          wait = WAIT_MIN;
-          tell({ found: true });
-          await read(answer.body);
-        }
-      } catch {
-        if (signal.aborted) return;
-        tell({ lost: true });
-      }
+    while (!signal.aborted) {
+      await read(signal).catch(() => {});
+      hasNews ||= !signal.aborted;
       // Not all browsers at once.
-      await new Promise((done) => setTimeout(done, wait * (0.5 + Math.random())));
-      wait = Math.min(2 * wait, WAIT_MAX);
+      await new Promise((done) => setTimeout(done, POLL * (0.25 + Math.random() / 2)));
     }
   }
 
   function look() {
-    stop?.abort();
-    stop = null;
+    listening?.abort();
     if (document.hidden || isOver) return;
-    const { signal } = (stop = new AbortController());
-    const isOnlyOne = navigator.locks?.request(CHANNEL, { signal }, () => listen(signal));
-    (isOnlyOne ?? listen(signal)).catch(() => {});
+    const { signal } = (listening = new AbortController());
+    const run = () => listen(signal);
+    (navigator.locks?.request(channel.name, { signal }, run) ?? run()).catch(() => {});
+    tick();
   }
 
   channel.addEventListener("message", ({ data }) => hear(data));
-  for (const part of all("[data-live]")) sent.set(part, part.innerHTML);
-  dress(document);
-  // The command of a form follows its fields.
-  let chosen = null;
-  async function respell({ target: { form } }) {
-    const command = document.getElementById("command");
-    if (!command) return;
-    command.textContent = "";
-    const address = (chosen = `${form.action}?${new URLSearchParams(new FormData(form))}`);
-    const page = await parse(await fetch(address));
-    if (address === chosen) command.textContent = page.getElementById("command")?.textContent;
-  }
-  for (const field of all(".order :is(select, #path, #host)")) field.addEventListener("change", respell);
-  setInterval(date, 15000);
-  // Who has not logged in learns nothing.
-  if (!document.querySelector("[data-live]")) return;
-  setInterval(() => renew(["all"]), RENEW_MS);
-  document.addEventListener("visibilitychange", () => {
-    look();
-    if (!document.hidden) renew(["all"]);
-  });
+  addEventListener("pointerdown", () => (pressedUntil = Date.now() + PRESS_MAX));
+  for (const end of ["pointerup", "pointercancel", "contextmenu"]) addEventListener(end, () => (pressedUntil = 0));
+  document.addEventListener("visibilitychange", look);
+  setInterval(tick, 250);
   look();
 })();

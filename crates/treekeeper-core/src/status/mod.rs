@@ -238,10 +238,10 @@ impl ClusterStatus {
         self.reading().map(ReadingWithDrift::convergence)
     }
 
-    /// Returns the daemon's current failures; safe to print.
-    pub fn problems(&self) -> Vec<Phrase> {
-        let known = &self.known;
-        let git = known
+    /// Returns the failure of this replica's fetches, and that of the leader's; safe to print.
+    pub fn fetch_failures(&self) -> [Option<Phrase>; 2] {
+        let own = self
+            .known
             .git_failure
             .as_ref()
             .map(|GitFailure { since, reason, .. }| {
@@ -251,6 +251,20 @@ impl ClusterStatus {
                     Phrase::quotation(reason)
                 )
             });
+        let of_leader = self.known.leader_git_failure.as_ref().map(|(since, why)| {
+            phrase!(
+                "the leader's git fetch has been failing since {}: {}",
+                Phrase::time(since),
+                Phrase::quotation(why)
+            )
+        });
+        [own, of_leader]
+    }
+
+    /// Returns the daemon's current failures; safe to print.
+    pub fn problems(&self) -> Vec<Phrase> {
+        let known = &self.known;
+        let [git, of_leader] = self.fetch_failures();
         let heal = known
             .heal_failure
             .as_ref()
@@ -274,13 +288,6 @@ impl ClusterStatus {
         });
         let ledger = known.observation().and_then(|it| it.records.ledger.fault());
         let rejection_warning = self.find(Kind::Suspect).map(Condition::message);
-        let of_leader = known.leader_git_failure.as_ref().map(|(since, why)| {
-            phrase!(
-                "the leader's git fetch has been failing since {}: {}",
-                Phrase::time(since),
-                Phrase::quotation(why)
-            )
-        });
 
         [
             known.reading().and_then(ReadingWithDrift::rewind_notice),

@@ -43,8 +43,14 @@ pub(super) static STYLE: LazyLock<Asset> = LazyLock::new(|| {
     Asset::new("style", "css", "text/css; charset=utf-8", text)
 });
 
-/// The script that updates pages live; pages also work without it.
-pub(super) static SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
+/// The script for ages, copied commands and the command of a form; pages also work without it.
+pub(super) static PAGE_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
+    let text = include_str!("../../templates/page.js");
+    Asset::new("page", "js", "text/javascript; charset=utf-8", text)
+});
+
+/// The script that keeps a page current; pages also work without it.
+pub(super) static LIVE_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
     let text = include_str!("../../templates/live.js");
     Asset::new("live", "js", "text/javascript; charset=utf-8", text)
 });
@@ -57,7 +63,7 @@ pub(super) static ICON: LazyLock<Asset> = LazyLock::new(|| {
 
 /// Returns an asset by its name.
 pub(super) async fn asset(Path(name): Path<String>) -> Response {
-    let all = [&*STYLE, &*SCRIPT, &*ICON];
+    let all = [&*STYLE, &*PAGE_SCRIPT, &*LIVE_SCRIPT, &*ICON];
     match all.into_iter().find(|asset| asset.name == name) {
         Some(asset) => {
             let kept = "public, max-age=31536000, immutable";
@@ -73,9 +79,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stylesheet_and_script_are_within_their_size_limits() {
+    fn stylesheet_and_scripts_are_within_their_size_limits() {
         let bytes = |asset: &Asset| asset.text.len();
         assert!(bytes(&STYLE) <= 14 * 1024, "{}", bytes(&STYLE));
-        assert!(bytes(&SCRIPT) <= 8 * 1024, "{}", bytes(&SCRIPT));
+        for script in [&*PAGE_SCRIPT, &*LIVE_SCRIPT] {
+            assert!(bytes(script) <= 8 * 1024, "{}", bytes(script));
+        }
     }
 }

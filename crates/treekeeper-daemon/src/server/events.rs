@@ -1,4 +1,4 @@
-//! Server-sent events. An event names the topics that changed, never their content, and the browser then reloads them.
+//! Server-sent events. An event names the topics that changed, never their content, and an open page then reloads itself.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use treekeeper_core::controller::signal::Receiver;
 
 /// The maximum number of concurrent streams; the remaining connections are reserved for queries and actions.
 pub(super) const STREAMS_MAX: usize = 256;
-/// The keep-alive interval of an idle stream, so that no proxy closes it.
-const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// The keep-alive interval of an idle stream. It is a page's sign of life, and keeps proxies from closing the stream.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How long a browser waits before it connects again.
 const RETRY: Duration = Duration::from_secs(3);
 

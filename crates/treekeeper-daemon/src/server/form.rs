@@ -7,8 +7,10 @@ pub(super) use treekeeper_app::http::with_query as address;
 pub(super) struct UnsentForm(pub(super) String);
 
 /// The fields that name the subject of a form, or that its user fills in.
-pub(super) const INPUTS: [&str; 9] = [
+pub(super) const INPUTS: [&str; 11] = [
     "stage",
+    "only",
+    "except",
     "target",
     "commit",
     "prune_roots",
@@ -37,6 +39,15 @@ pub(super) fn fields(body: &str) -> Vec<(String, String)> {
 pub(super) fn field<'a>(fields: &'a [(String, String)], name: &str) -> Option<&'a str> {
     let found = fields.iter().find(|(own, _)| own == name);
     found.map(|(_, value)| value.as_str())
+}
+
+/// Returns the page to show after a form: only ever a path of this site.
+pub(super) fn next(fields: &[(String, String)]) -> &str {
+    let is_local = |next: &&str| {
+        let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+        is_plain && next.starts_with('/') && !next.starts_with("//")
+    };
+    field(fields, "next").filter(is_local).unwrap_or("/")
 }
 
 #[cfg(test)]

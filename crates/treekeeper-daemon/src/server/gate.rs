@@ -22,10 +22,14 @@ use treekeeper_sync::remedies::{Command, sentence};
 
 use super::form::refilled;
 use super::hook::{self, Refusal};
+use super::limits::Limiter;
 use super::oidc::Rejection;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
 use crate::supervisor::Disclosure;
+
+/// The header with which an open page marks the requests that it makes by itself.
+const REFRESH_HEADER: &str = "treekeeper-refresh";
 
 /// The largest body of a request.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
@@ -189,13 +193,8 @@ pub(super) async fn admit(
     };
     let mut request = Request::from_parts(parts, body);
 
-    // Health checks and webhooks are exempt, so that other clients on the same machine cannot crowd them out.
-    let is_limited = !matches!(policy, AccessPolicy::SignedWebhooks | AccessPolicy::Everybody);
-    if is_limited
-        && !context
-            .requests
-            .allows(peer_of(&context, &request), Instant::now())
-    {
+    let limiter = limiter(&context, policy, &request);
+    if limiter.is_some_and(|limiter| !limiter.allows(peer_of(&context, &request), Instant::now())) {
         return answer::too_many("too many requests", 1);
     }
 
@@ -235,6 +234,22 @@ pub(super) async fn admit(
         response.extensions_mut().insert(context);
     }
     response
+}
+
+/// Returns the rate limiter that counts a request. Health checks and webhooks have none, so that other clients on the
+/// same machine cannot crowd them out.
+fn limiter<'a>(context: &'a RequestContext, policy: AccessPolicy, request: &Request) -> Option<&'a Limiter> {
+    if matches!(policy, AccessPolicy::SignedWebhooks | AccessPolicy::Everybody) {
+        return None;
+    }
+    let is_read = request.method().is_safe();
+    Some(if is_read && request.headers().contains_key(REFRESH_HEADER) {
+        &context.refreshes
+    } else if is_read && !matches!(policy, AccessPolicy::Form(_)) {
+        &context.reads
+    } else {
+        &context.actions
+    })
 }
 
 /// Adds the address of a form with its input to the refusal of a user who has to sign in first.

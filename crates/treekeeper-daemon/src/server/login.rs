@@ -40,7 +40,7 @@ pub(super) async fn show_form(
         &context,
         StatusCode::OK,
         "",
-        next(&form::fields(&query.unwrap_or_default())),
+        form::next(&form::fields(&query.unwrap_or_default())),
     )
 }
 
@@ -67,14 +67,14 @@ pub(super) async fn begin(
                 &context,
                 StatusCode::UNAUTHORIZED,
                 "Invalid token.",
-                next(&fields),
+                form::next(&fields),
             )
         } else {
             page(
                 &context,
                 StatusCode::TOO_MANY_REQUESTS,
                 "Too many failed attempts. Try again in a minute.",
-                next(&fields),
+                form::next(&fields),
             )
         };
     }
@@ -84,16 +84,7 @@ pub(super) async fn begin(
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let cookie = browser::cookie(&context.identity(&headers), &session, SESSION_MAX.as_secs());
-    ([(header::SET_COOKIE, cookie)], Redirect::to(next(&fields))).into_response()
-}
-
-/// Returns the page to show after signing in: only ever a path of this site.
-pub(super) fn next(fields: &[(String, String)]) -> &str {
-    let is_local = |next: &&str| {
-        let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-        is_plain && next.starts_with('/') && !next.starts_with("//")
-    };
-    form::field(fields, "next").filter(is_local).unwrap_or("/")
+    ([(header::SET_COOKIE, cookie)], Redirect::to(form::next(&fields))).into_response()
 }
 
 /// Ends the session of a browser.
@@ -139,7 +130,7 @@ mod tests {
 
     #[test]
     fn login_never_redirects_to_another_site() {
-        let after = |asked: &str| next(&[("next".to_owned(), asked.to_owned())]).to_owned();
+        let after = |asked: &str| form::next(&[("next".to_owned(), asked.to_owned())]).to_owned();
         assert_eq!(after("/tree?path=%2Fa"), "/tree?path=%2Fa");
         for asked in [
             "",

@@ -32,6 +32,7 @@ mod tls;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use axum::Router;
@@ -67,8 +68,10 @@ const UNREAD_MAX: Duration = Duration::from_secs(10);
 /// The largest head of a request: proxies with single sign-on add large cookies and tokens.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
 
-/// The maximum number of requests per peer and second.
+/// The maximum number of reads per peer and second, and that of actions.
 const REQUESTS_MAX: u32 = 64;
+/// The same for the refreshes of open pages, each of which asks once a second at most.
+const REFRESHES_MAX: u32 = 256;
 /// The maximum number of invalid tokens per peer and minute.
 const MISTAKES_MAX: u32 = 10;
 
@@ -106,7 +109,10 @@ pub struct Server {
     streams: Arc<Semaphore>,
     /// The counters of responses.
     answered: ResponseCounters,
-    requests: Limiter,
+    /// Separate limits, because the users behind a proxy share an address, and none may use up what a stop needs.
+    reads: Limiter,
+    refreshes: Limiter,
+    actions: Limiter,
     mistakes: Limiter,
     submissions: Submissions,
 }
@@ -126,6 +132,10 @@ struct RequestContext {
     /// The URL at which the caller reaches the daemon.
     url: String,
     prefix: Prefix,
+    /// The path and the query of the request, without the prefixes.
+    target: String,
+    /// Whether the response has an answer that is older than the last news.
+    is_outdated: AtomicBool,
 }
 
 impl Deref for RequestContext {
@@ -149,6 +159,8 @@ impl RequestContext {
             fleet,
             url: self.url.clone(),
             prefix: self.prefix.clone(),
+            target: self.target.clone(),
+            is_outdated: AtomicBool::new(false),
             ..*self
         })
     }
@@ -204,7 +216,9 @@ impl Server {
             server_config,
             streams: Arc::new(Semaphore::new(events::STREAMS_MAX)),
             answered: ResponseCounters::default(),
-            requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
+            reads: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
+            refreshes: Limiter::new(REFRESHES_MAX, Duration::from_secs(1)),
+            actions: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
             mistakes: Limiter::new(MISTAKES_MAX, Duration::from_secs(60)),
             submissions: Submissions::default(),
         }

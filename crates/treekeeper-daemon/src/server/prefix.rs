@@ -4,6 +4,7 @@
 //! redirect. Templates prepend them to their links, with `frame.link`.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
@@ -113,6 +114,12 @@ fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestCo
         names_unknown_cluster,
         url,
         prefix: Prefix { base, cluster: pages },
+        target: request
+            .uri()
+            .path_and_query()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
+        is_outdated: AtomicBool::new(false),
     }
 }
 

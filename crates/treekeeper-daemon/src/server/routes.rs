@@ -76,9 +76,14 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
 pub(super) fn routes(context: &Arc<Server>) -> Router {
     let gate = |policy, scope, content| middleware::from_fn_with_state((policy, scope, content), admit);
     let mut router = Router::new();
-    for (path, policy, methods) in table() {
+    for (path, policy, mut methods) in table() {
         let counted = middleware::from_fn_with_state((Arc::clone(context), path), count);
-        let gated = methods.layer(gate(policy, RouteScope::of(path), RouteContent::of(path)));
+        let mut scope = RouteScope::of(path);
+        if (policy, scope) == (AccessPolicy::Readers, RouteScope::Cluster) {
+            methods = methods.layer(middleware::from_fn(pages::choice::unless_chosen));
+            scope = RouteScope::Either;
+        }
+        let gated = methods.layer(gate(policy, scope, RouteContent::of(path)));
         router = router.route(path, gated.layer(counted));
     }
     let viewers = gate(

@@ -47,7 +47,7 @@ pub(super) async fn begin(
     };
 
     let fields = form::fields(uri.query().unwrap_or_default());
-    let next = Some(login::next(&fields))
+    let next = Some(form::next(&fields))
         .filter(|next| next.len() <= NEXT_BYTES_MAX)
         .unwrap_or("/");
     let redirect_url = oidc.settings().redirect_url.clone().unwrap_or_else(|| {

@@ -191,13 +191,15 @@ impl Fleet {
         })
     }
 
-    /// Returns, for each cluster of a stage, the changes from the commit that `before` names to `commit`.
+    /// Returns, for each cluster of a stage, the changes from the commit that `before` names to `commit`. With
+    /// `is_full`, no line of a long value is left out.
     pub async fn changes(
         &self,
         facts: &Facts,
         stage: usize,
         commit: &Revision,
         before: impl Fn(&Member) -> Option<Revision>,
+        is_full: bool,
     ) -> FleetPlan {
         // One cluster answers for all that have the same trees, and a reachable one if there is any.
         let mut members: Vec<&Member> = facts.members_of(stage).collect();
@@ -223,7 +225,12 @@ impl Fleet {
         for (cluster, _, before) in &groups {
             reads.push(cluster.read(Query::Change(before.clone(), commit.clone())));
         }
-        let answers = join_all(reads).await;
+        let mut answers = join_all(reads).await;
+        for answer in answers.iter_mut().flatten().filter(|_| is_full) {
+            if let Answer::Plan(plan, lines) = &**answer {
+                *answer = Arc::new(Answer::Plan(plan.in_full(), lines.clone()));
+            }
+        }
 
         places.sort_unstable();
         folded(

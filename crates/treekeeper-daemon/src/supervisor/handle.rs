@@ -1,5 +1,6 @@
 //! The handle of a running daemon, used to read its published status, submit actions, and trigger a fetch.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,7 +16,7 @@ use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
-use treekeeper_model::ZnodePath;
+use treekeeper_model::{ZnodePath, whole_seconds};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;
@@ -41,6 +42,8 @@ pub struct Snapshot {
     pub outage: Option<String>,
     /// The first znodes that others have changed since the deployed commit.
     pub drifted: Arc<[ZnodePath]>,
+    /// When this replica last saw each host that has gone offline since.
+    pub last_seen: Arc<BTreeMap<String, Timestamp>>,
     /// Whether this replica deploys and notifies; also while no replica has been elected.
     #[default(true)]
     pub is_leader: bool,
@@ -62,6 +65,28 @@ pub struct Counters {
 }
 
 impl Snapshot {
+    /// Records the hosts that are online in this snapshot, and missing in the next status.
+    pub(super) fn note_departures(&mut self, next: &ClusterStatus) {
+        let seen_at = match self.outage {
+            Some(_) => self.report.observed_at(),
+            None => Some(whole_seconds(Timestamp::now())),
+        };
+        let last_seen = next.missing().iter().filter_map(|host| {
+            let was_online = self
+                .report
+                .hosts()
+                .binary_search_by(|it| it.name.cmp(&host.name))
+                .is_ok();
+            let at = if was_online {
+                seen_at
+            } else {
+                self.last_seen.get(&host.name).copied()
+            };
+            Some((host.name.clone(), at?))
+        });
+        self.last_seen = Arc::new(last_seen.collect());
+    }
+
     /// Returns the time until the next scheduled task; zero while a task runs.
     pub fn idle_time(&self) -> Duration {
         let left = |until: Instant| until.saturating_duration_since(Instant::now());

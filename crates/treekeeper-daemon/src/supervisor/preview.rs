@@ -264,6 +264,9 @@ impl Preview {
             .iter()
             .filter(|hold| kinds.contains(&hold.kind()) && !self.lifts(action, hold));
         let mut waits = Vec::from_iter(holds.map(Condition::message));
+        if restores_pause(action, status) {
+            waits.push("host deploys were paused before the stop, and stay paused".into());
+        }
         if is_new && schedule.syncing == Syncing::Manual {
             waits.push("syncs are manual".into());
         }
@@ -463,6 +466,15 @@ async fn current_status(cluster: &Cluster) -> Result<ClusterStatus, Problem> {
         known.outage = None;
         known.advance((**reading).clone(), Timestamp::now(), known.read_order);
     }))
+}
+
+/// Returns whether a resume puts back the pause of the hosts that a stop has replaced.
+fn restores_pause(action: &Action, status: &ClusterStatus) -> bool {
+    let Some(Condition::Stopped(Some(note))) = status.find(Kind::Stopped) else {
+        return false;
+    };
+    matches!(action, Action::Resume(resume) if resume.version.is_none())
+        && note.replaced.as_deref() == Some("false")
 }
 
 fn host_of(action: &Action) -> Option<&String> {

@@ -60,6 +60,7 @@ impl Process for ThisProcess {
         let news = new_activities(&self.published.borrow().report, &report);
 
         self.published.send_modify(|snapshot| {
+            snapshot.note_departures(&report);
             snapshot.report = report;
             snapshot.outage.clone_from(&known.outage);
             if !snapshot.report.drift().is_found() {
@@ -71,10 +72,10 @@ impl Process for ThisProcess {
         });
 
         news.into_iter().for_each(|note| self.journal.note_once(note));
-        self.journal.changed(&changed);
-        if has_changed && let Some(promoter) = &self.promoter {
-            promoter.touch();
+        if has_changed && changed.is_empty() {
+            self.changed(&[Topic::Status]);
         }
+        self.changed(&changed);
     }
 
     async fn announce(&self, notice: Notice) {
@@ -101,7 +102,8 @@ impl Process for ThisProcess {
                 self.journal
                     .note_once(Note::new(ActivityKind::Failure, format!("{problem}.")));
             }
-            Progress::Audited => self.journal.changed(&[Topic::Activity]),
+            Progress::TreeWritten => self.changed(&[Topic::Plan, Topic::Drift]),
+            Progress::Audited => self.changed(&[Topic::Activity]),
             Progress::Concluded(entry) => self.journal.note_action(entry),
             Progress::Waiting(time, _) => self.set_idle_until(Instant::now().checked_add(time)),
             Progress::Began(_) => self.set_idle_until(None),
@@ -131,6 +133,16 @@ impl Process for ThisProcess {
 }
 
 impl ThisProcess {
+    /// Announces news of the cluster, to its own pages and to those of the fleet.
+    fn changed(&self, topics: &[Topic]) {
+        self.journal.changed(topics);
+        if !topics.is_empty()
+            && let Some(promoter) = &self.promoter
+        {
+            promoter.touch();
+        }
+    }
+
     /// Records when the next task is due, without waking those who follow the status.
     fn set_idle_until(&self, until: Option<Instant>) {
         self.published.send_if_modified(|snapshot| {

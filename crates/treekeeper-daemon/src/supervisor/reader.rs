@@ -2,7 +2,7 @@
 //!
 //! Identical concurrent queries run once. A query continues when its callers stop waiting, so that a retry finds its
 //! answer. An answer is cached for as long as it took to compute, so that readers never take more than half of the time
-//! of a server or of git.
+//! of a server or of git. Open pages share a large answer for longer, until there is news.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,7 +17,9 @@ use treekeeper_app::service::{Answer, ClusterService, Preview, Query, StatusAnsw
 use treekeeper_app::zk::Session;
 use treekeeper_app::{Kind, Problem};
 use treekeeper_core::controller::Source;
+use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::rollback::Target;
+use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::history::Commits;
 use treekeeper_model::Revision;
@@ -40,6 +42,10 @@ const READS_MAX: usize = 16;
 const PATIENCE: Duration = Duration::from_secs(4);
 /// How long a query waits for the newest commit before it uses the last known one.
 const FETCH_MAX: Duration = Duration::from_secs(2);
+/// How long pages reuse a large answer if there is no news.
+const SHARED_MAX: Duration = Duration::from_secs(10);
+/// The most commits whose descriptions are cached.
+const DESCRIBED_MAX: usize = 1_000;
 /// How long the history of an unchanged cluster is reused.
 const HISTORY_AGE_MAX: Duration = Duration::from_secs(60);
 
@@ -51,6 +57,21 @@ struct CachedAnswer {
 }
 
 type AnswerReceiver = watch::Receiver<Option<CachedAnswer>>;
+
+/// The computation of an answer, which may have ended.
+#[derive(Clone)]
+struct Computation {
+    answer: AnswerReceiver,
+    /// The generation of the published state when it began.
+    generation: u64,
+}
+
+/// An answer for a page.
+pub struct SharedAnswer {
+    pub answer: Result<Arc<Answer>, Problem>,
+    /// Whether its computation began before the last news, so that the page must ask again.
+    pub is_outdated: bool,
+}
 
 /// A read of the history, and the cluster as it was when the read began.
 struct KeptHistory {
@@ -64,7 +85,9 @@ struct KeptHistory {
 #[derive(Clone)]
 pub struct Reader {
     sources: Arc<Sources>,
-    answers: Arc<Mutex<BTreeMap<Query, AnswerReceiver>>>,
+    answers: Arc<Mutex<BTreeMap<Query, Computation>>>,
+    /// The descriptions of commits, which every refresh of a page needs.
+    described: Arc<Mutex<Commits>>,
     history: Arc<Mutex<Option<KeptHistory>>>,
     hidden: HiddenNames,
 }
@@ -73,6 +96,7 @@ pub struct Reader {
 struct Sources {
     service: ClusterService,
     snapshot: watch::Receiver<Snapshot>,
+    changes: Receiver<Changes>,
     disclosure: Disclosure,
     /// The fetches of a fleet.
     source: Option<Arc<Source>>,
@@ -94,6 +118,7 @@ impl Reader {
             sources: Arc::new(Sources {
                 service: settings.service(),
                 snapshot: daemon.published(),
+                changes: daemon.changes(),
                 disclosure: daemon.disclosure,
                 source: settings.membership.and_then(|(it, _)| it.source),
                 session: tokio::sync::Mutex::new(None),
@@ -103,6 +128,7 @@ impl Reader {
                 closed: CancellationToken::new(),
             }),
             answers: Arc::default(),
+            described: Arc::default(),
             history: Arc::default(),
             hidden: HiddenNames::default(),
         }
@@ -122,19 +148,43 @@ impl Reader {
     /// A cluster or repository that can't be read, a subject that does not exist, too many queries, or a query that the
     /// daemon's [`Disclosure`] or the caller's stages do not allow.
     pub async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
-        if self.hidden.is_empty() {
-            return self.answer(query).await;
-        }
-        limited_reads::check_query(&query)?;
-        Ok(limited_reads::concealed_answer(
-            self.answer(query).await?,
-            &self.hidden,
-        ))
+        self.read_within(query, Duration::ZERO).await.answer
     }
 
-    async fn answer(&self, query: Query) -> Result<Arc<Answer>, Problem> {
+    /// Like [`Reader::read`], for a page, which many browsers ask for after the same news.
+    pub async fn read_shared(&self, query: Query) -> SharedAnswer {
+        self.read_within(query, SHARED_MAX).await
+    }
+
+    /// Answers a query, with a large answer that has expired less than `grace` ago if there has been no news since.
+    async fn read_within(&self, query: Query, grace: Duration) -> SharedAnswer {
+        let generation = self.sources.changes.get().generation();
+        let mut is_outdated = false;
+        let answer = async {
+            if !self.hidden.is_empty() {
+                limited_reads::check_query(&query)?;
+            }
+            let answer = match self.published(&query).await? {
+                Some(answer) => answer,
+                None => {
+                    let computation = self.subscribe(query, generation, grace)?;
+                    is_outdated = computation.generation < generation;
+                    received(computation.answer).await?
+                }
+            };
+            if self.hidden.is_empty() {
+                return Ok(answer);
+            }
+            Ok(limited_reads::concealed_answer(answer, &self.hidden))
+        }
+        .await;
+        SharedAnswer { answer, is_outdated }
+    }
+
+    /// Returns the answer to a query if the published status is all that it needs.
+    async fn published(&self, query: &Query) -> Result<Option<Arc<Answer>>, Problem> {
         let disclosure = self.sources.disclosure;
-        if !disclosure.allows(&query) {
+        if !disclosure.allows(query) {
             return Err(Disclosure::refusal());
         }
 
@@ -142,16 +192,15 @@ impl Reader {
             let status = self.sources.snapshot.borrow().report.clone();
             StatusAnswer::published(disclosure.of_status(status))
         };
-        match query {
+        Ok(match query {
             Query::Status { fetch: false } => {
                 let mut answer = published();
                 answer.subjects = self.subjects(answer.status.commits()).await;
-                return Ok(Arc::new(Answer::Status(answer)));
+                Some(Arc::new(Answer::Status(answer)))
             }
-            Query::Monitor => return Ok(Arc::new(Answer::Monitor(published()))),
-            _ => {}
-        }
-        received(self.subscribe(query)?).await
+            Query::Monitor => Some(Arc::new(Answer::Monitor(published()))),
+            _ => None,
+        })
     }
 
     /// Like [`Reader::read`], but never with an answer whose computation began before this call.
@@ -161,10 +210,10 @@ impl Reader {
     pub async fn read_anew(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let answers = || self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         // Waiting for the earlier computation keeps their number bounded.
-        let earlier = answers().get(&query).cloned();
+        let earlier = answers().get(&query).map(|it| it.answer.clone());
         if let Some(earlier) = earlier {
             let _ = received(earlier.clone()).await;
-            answers().retain(|_, answer| !answer.same_channel(&earlier));
+            answers().retain(|_, it| !it.answer.same_channel(&earlier));
         }
         self.read(query).await
     }
@@ -180,8 +229,20 @@ impl Reader {
 
     /// Returns the subjects and authors of those commits that the mirror has.
     pub async fn commits(&self, ids: Vec<String>) -> Commits {
+        let described = || self.described.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = |id: &String| Some((id.clone(), described().get(id)?.clone()));
+        if let Some(all) = ids.iter().map(cached).collect() {
+            return all;
+        }
+
         let _turn = self.sources.reads.acquire().await;
-        self.sources.service.commits(ids).await
+        let commits = self.sources.service.commits(ids).await;
+        let mut described = described();
+        if described.len() > DESCRIBED_MAX {
+            described.clear();
+        }
+        described.extend(commits.clone());
+        commits
     }
 
     /// Returns the subjects of commits, or none while other reads are running: a status never waits for those.
@@ -201,27 +262,26 @@ impl Reader {
         self.sources.planner.close().await;
     }
 
-    /// Returns a receiver for the answer to a query. Identical queries share one computation.
-    fn subscribe(&self, query: Query) -> Result<AnswerReceiver, Problem> {
+    /// Returns the computation of the answer to a query. Identical queries share one.
+    fn subscribe(&self, query: Query, generation: u64, grace: Duration) -> Result<Computation, Problem> {
         // No thread panics while holding the lock.
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = Instant::now();
-        answers.retain(|_, receiver| match &*receiver.borrow() {
-            Some(found) => found.good_until > now,
-            // A query whose sender is gone will never be answered.
-            None => receiver.has_changed().is_ok(),
-        });
+        answers.retain(|query, it| it.is_usable(query, generation, SHARED_MAX));
 
-        if let Some(receiver) = answers.get(&query) {
-            return Ok(receiver.clone());
+        if let Some(known) = answers
+            .get(&query)
+            .filter(|it| it.is_usable(&query, generation, grace))
+        {
+            return Ok(known.clone());
         }
-        if answers.len() >= QUERIES_MAX {
+        if answers.values().filter(|it| it.answer.borrow().is_none()).count() >= QUERIES_MAX {
             return Err(Problem::busy("too many concurrent requests"));
         }
 
         let answer = self.start(query.clone());
-        answers.insert(query, answer.clone());
-        Ok(answer)
+        let computation = Computation { answer, generation };
+        answers.insert(query, computation.clone());
+        Ok(computation)
     }
 
     /// Returns a receiver for the history: that of the last read, unless it is out of date or has failed.
@@ -268,6 +328,30 @@ impl Reader {
     }
 }
 
+impl Computation {
+    fn is_usable(&self, query: &Query, generation: u64, grace: Duration) -> bool {
+        let Some(found) = &*self.answer.borrow() else {
+            // A query whose sender is gone will never be answered.
+            return self.answer.has_changed().is_ok();
+        };
+        let is_current = is_large(query) && self.generation == generation && found.answer.is_ok();
+        Instant::now() < found.good_until + if is_current { grace } else { Duration::ZERO }
+    }
+}
+
+/// Returns whether a query reads entire trees. Every change of its answer comes with news.
+fn is_large(query: &Query) -> bool {
+    query.runs_operations()
+        || matches!(
+            query,
+            Query::Deployment(_)
+                | Query::Change(..)
+                | Query::Blame { .. }
+                | Query::Definition(_)
+                | Query::Search(_)
+        )
+}
+
 impl KeptHistory {
     fn has_expired_error(&self) -> bool {
         let found = self.answer.borrow();
@@ -290,11 +374,7 @@ async fn received(mut receiver: AnswerReceiver) -> Result<Arc<Answer>, Problem> 
 impl Sources {
     /// Computes an answer, and returns it with the time that it took.
     async fn find(&self, mut query: Query) -> (Result<Arc<Answer>, Problem>, Duration) {
-        let is_large = query.runs_operations()
-            || matches!(
-                query,
-                Query::Deployment(_) | Query::Change(..) | Query::Blame { .. } | Query::Search(_)
-            );
+        let is_large = is_large(&query);
         let mut took = Duration::ZERO;
         let finding = async {
             // Ask git before waiting for a turn, so that an unresponsive remote delays no other query.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
 
-use super::{DiffOptions, Plan, diff};
+use super::{Change, DiffOptions, Plan, diff};
 
 /// Returns the plan for a live tree that equals `before`, or for an empty tree if `before` is `None`.
 ///
@@ -26,6 +26,14 @@ pub fn between(before: Option<DesiredTree>, after: &DesiredTree, mut secret: Sec
     };
     let mut plan = diff(after, &tree, &options);
     plan.note_neighbors(&tree, Some(after));
+    for change in &plan.changes {
+        if let Change::Delete { path, .. } = change
+            && let Some(id) = tree.find(path).filter(|_| !secret.has(path))
+        {
+            plan.deleted_data
+                .insert(path.clone(), tree.content(id).data.clone());
+        }
+    }
     plan.secret = secret;
     Arc::unwrap_or_clone(Arc::new(plan).concealed())
 }

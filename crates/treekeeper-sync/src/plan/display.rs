@@ -293,6 +293,8 @@ pub enum Colour {
     Yellow,
     /// A deletion, or an obstacle.
     Red,
+    /// The count of lines that are left out; a terminal does not colour it.
+    Omitted,
 }
 
 /// A destination for the lines of a plan.
@@ -316,7 +318,9 @@ struct LineWriter<'a, W> {
 impl<W: Write> LineSink for LineWriter<'_, W> {
     fn line(&mut self, colour: Colour, text: &str) -> fmt::Result {
         let start = match (self.style, colour) {
-            (Style::Plain, _) | (Style::Ansi, Colour::None) => return writeln!(self.out, "{text}"),
+            (Style::Plain, _) | (Style::Ansi, Colour::None | Colour::Omitted) => {
+                return writeln!(self.out, "{text}");
+            }
             (Style::Ansi, Colour::Green) => "\x1b[32m",
             (Style::Ansi, Colour::Yellow) => "\x1b[33m",
             (Style::Ansi, Colour::Red) => "\x1b[31m",
@@ -449,15 +453,7 @@ impl<S: LineSink> Display<'_, S> {
             }
             Change::Create { data, .. } => {
                 self.line(Colour::Green, &format!("+ {path}"))?;
-                let properties = decode_verbatim(data).into_properties();
-                // One property can mark another as secret, so masking has to see all of them.
-                let view = view.among(&[properties.entries()]);
-                for (key, value) in properties.iter() {
-                    view.whole(Sign::Added, key, value)
-                        .iter()
-                        .try_for_each(|line| self.property_line(line))?;
-                }
-                Ok(())
+                self.whole_data(Sign::Added, data, view)
             }
             Change::Set { data, old, .. } => {
                 let mut found = property_changes(old, data);
@@ -482,8 +478,25 @@ impl<S: LineSink> Display<'_, S> {
                     count => self.line(Colour::None, &format!("      ({} unchanged)", thousands(count))),
                 }
             }
-            Change::Delete { .. } => self.line(Colour::Red, &format!("- {path}")),
+            Change::Delete { .. } => {
+                self.line(Colour::Red, &format!("- {path}"))?;
+                let old = plan.deleted_data.get(change.path());
+                old.map_or(Ok(()), |data| self.whole_data(Sign::Removed, data, view))
+            }
         }
+    }
+
+    /// Writes all properties of a created or deleted znode.
+    fn whole_data(&mut self, sign: Sign, data: &[u8], view: PropertyView<'_>) -> fmt::Result {
+        let properties = decode_verbatim(data).into_properties();
+        // One property can mark another as secret, so masking has to see all of them.
+        let view = view.among(&[properties.entries()]);
+        for (key, value) in properties.iter() {
+            view.whole(sign, key, value)
+                .iter()
+                .try_for_each(|line| self.property_line(line))?;
+        }
+        Ok(())
     }
 
     fn property_change(&mut self, change: &PropertyChange, view: PropertyView<'_>) -> fmt::Result {
@@ -509,7 +522,7 @@ impl<S: LineSink> Display<'_, S> {
                     words => format!(" ({words})"),
                 };
                 let text = format!("          {} more{shown_by}", number(*lines, "line"));
-                (Colour::None, text)
+                (Colour::Omitted, text)
             }
         };
         self.line(colour, &text)

@@ -107,6 +107,8 @@ pub struct Plan {
     pub merged: BTreeMap<ZnodePath, KeyConflicts>,
     /// The context from neighboring znodes that affects the masking of each changed znode.
     pub neighbors: BTreeMap<ZnodePath, Neighbors>,
+    /// The data of the deleted znodes, only in a plan between two commits and unless they are secret.
+    pub deleted_data: BTreeMap<ZnodePath, SharedBytes>,
     /// The `[[allow]]` entries that take effect; safe to print.
     pub allowed: Vec<String>,
     pub acls: acls::AclPlan,
@@ -404,7 +406,11 @@ impl Plan {
     pub fn secrets_of<'a>(&self, change: &Change, secrets: Secrets<'a>) -> Secrets<'a> {
         match change {
             Change::Set { path, data, old, .. } => self.secrets_at(path, &[data, old], secrets),
-            _ => self.secrets_at(change.path(), change.data().as_slice(), secrets),
+            Change::Create { path, data } => self.secrets_at(path, &[data], secrets),
+            Change::Delete { path, .. } => {
+                let old = self.deleted_data.get(path).map(|data| &data[..]);
+                self.secrets_at(path, old.as_slice(), secrets)
+            }
         }
     }
 

@@ -20,6 +20,7 @@ pub fn escaped(text: &str) -> String {
         let _ = match character {
             '\\' => out.write_str("\\\\"),
             '\n' => out.write_str("\\n"),
+            '\t' => out.write_str("\\t"),
             _ if !hidden(character) => out.write_char(character),
             _ if code <= 0xFF => write!(out, "\\x{code:02x}"),
             _ if code <= 0xFFFF => write!(out, "\\u{code:04x}"),

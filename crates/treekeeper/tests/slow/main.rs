@@ -22,6 +22,7 @@ mod large_znodes;
 mod laws;
 mod linear;
 mod nginx;
+mod open_pages;
 mod parts;
 mod patroni;
 mod solr;

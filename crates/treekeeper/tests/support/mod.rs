@@ -16,6 +16,7 @@ pub mod forms;
 pub mod in_process;
 pub mod keys;
 pub mod leaves;
+pub mod link;
 pub mod locks;
 pub mod manifests;
 pub mod mirror;

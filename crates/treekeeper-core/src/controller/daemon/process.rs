@@ -91,6 +91,8 @@ pub enum Progress<'a> {
     Read(&'a ReadingWithDrift),
     /// One of the cluster's records cannot be read.
     Unreadable(&'a Problem),
+    /// Znodes of the managed tree were written.
+    TreeWritten,
     /// The audit log has a new entry.
     Audited,
     /// A queued action has ended.

@@ -138,6 +138,9 @@ impl<P: Process> Daemon<P> {
         if changes.audit {
             self.process.record(Progress::Audited);
         }
+        if changes.may_affect_tree() {
+            self.process.record(Progress::TreeWritten);
+        }
 
         // A task that looks for drift sets `accounted_at`, the time up to which it has seen every write.
         let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);

@@ -45,6 +45,8 @@ pub struct MaskedPlan {
     key: HashKey,
     /// Whether the user has asked for secrets on a terminal.
     is_revealed: bool,
+    /// Whether long values are shown in full.
+    is_full: bool,
     /// Whether the server check was requested, so that the exit code is that of a sync.
     pub is_checked: bool,
     /// Whether the operator has named a branch.
@@ -92,6 +94,7 @@ impl MaskedPlan {
             kind,
             key,
             is_revealed: false,
+            is_full: false,
             is_checked: false,
             names_branch: false,
             is_saved: false,
@@ -253,6 +256,15 @@ impl MaskedPlan {
         change_lines(&self.plan, change.place, &self.options())
     }
 
+    /// Returns the plan with its long values shown in full.
+    #[must_use]
+    pub fn in_full(&self) -> MaskedPlan {
+        MaskedPlan {
+            is_full: true,
+            ..self.clone()
+        }
+    }
+
     /// Returns the last write of a change's znode, if the plan shows drift.
     pub fn last_write(&self, change: &ListedChange<'_>) -> Option<LastWrite> {
         *self.options().last_writes.get(change.place)?
@@ -332,7 +344,7 @@ impl MaskedPlan {
             } else {
                 Secrets::Hashed(&self.receipt.secrets, &self.key)
             },
-            value_width: DisplayOptions::default().value_width,
+            value_width: DisplayOptions::default().value_width.filter(|_| !self.is_full),
             is_drift: self.kind == PlanKind::Drift,
             snapshot: self.against.as_ref(),
             base: self.base.as_ref(),
@@ -361,6 +373,7 @@ impl MaskedPlan {
             is_drift: view.is_drift,
             last_writes: view.last_writes(&self.receipt),
             is_done: self.kind == PlanKind::Done,
+            value_width: view.value_width,
             ..DisplayOptions::default()
         }
     }

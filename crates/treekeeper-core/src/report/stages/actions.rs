@@ -1,7 +1,7 @@
 //! The actions that the pipeline offers: the next steps of a stage's clusters, and those that are always available.
 
 use treekeeper_model::Revision;
-use treekeeper_sync::action::{Action, ActionKind, Step, StepKind};
+use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::gate::Blocker;
 
 use super::progress::{CommitProgress, CommitState, StageProgress};
@@ -70,19 +70,6 @@ impl<'a> StageActions<'a> {
     pub fn status(&self, name: &str) -> Option<&ClusterStatus> {
         let cluster = self.clusters.iter().find(|cluster| cluster.member.name == name)?;
         Some(&cluster.status)
-    }
-
-    /// Returns whether the first step of every cluster is the rollback to this commit, so that one action covers them.
-    pub fn shares_rollback(&self, commit: &Revision) -> bool {
-        let is_shared = self.clusters.iter().all(|cluster| {
-            let first = cluster.steps.first();
-            first.is_some_and(|own| own.kind == StepKind::Act && own.commit.as_ref() == Some(commit))
-        });
-        is_shared
-            && self
-                .view
-                .as_ref()
-                .is_some_and(|view| self.facts.can_roll_back(view.index, commit))
     }
 
     /// Returns the actions on all clusters.

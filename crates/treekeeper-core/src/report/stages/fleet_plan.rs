@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{Phrase, counted, listed, printable};
 use treekeeper_sync::operation::Failure;
+use treekeeper_sync::remedies::REST_SHOWN_BY;
 
 use crate::report::hint::Invocation;
 use crate::report::markdown::{self, COMMENT_BYTES_MAX};
@@ -41,6 +42,9 @@ pub struct PlanGroup {
     pub changes: Option<usize>,
     /// The plan as text, with secrets masked.
     pub text: String,
+    /// Whether the text leaves lines of a long value out.
+    #[serde(skip)]
+    pub is_abridged: bool,
     /// The plan as a pull request comment.
     pub markdown: String,
     /// Why there is no plan, or why a sync would be blocked.
@@ -137,6 +141,7 @@ impl PlanGroup {
                     clusters,
                     commit: None,
                     changes: None,
+                    is_abridged: false,
                     text,
                     markdown,
                     reasons: vec![failure.message],
@@ -162,6 +167,7 @@ impl PlanGroup {
             clusters,
             commit: ending.commit.map(|commit| commit.to_string()),
             changes: is_planned.then(|| plan.count()),
+            is_abridged: text.contains(REST_SHOWN_BY),
             text,
             markdown: plan.markdown(&Invocation::of_cluster(name)),
             reasons: ending.reasons,

@@ -15,6 +15,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_model::Phrase;
 
+use super::reads::read;
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
 use crate::server::RequestContext;
 use crate::server::form::address;
@@ -117,8 +118,7 @@ async fn audit(context: &RequestContext, from: usize) -> Audit {
         fault: format!("The audit log cannot be read: {why}."),
         ..Audit::default()
     };
-    let reader = context.reader();
-    let answer = match tokio::time::timeout(AUDIT_READ_MAX, reader.read(ClusterQuery::Audit)).await {
+    let answer = match tokio::time::timeout(AUDIT_READ_MAX, read(context, ClusterQuery::Audit)).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(problem)) => return failed(problem.message()),
         Err(_) => return failed("ZooKeeper is not responding"),
@@ -181,10 +181,14 @@ pub(crate) async fn activity(
         String::new()
     };
 
+    let mut frame = Frame::new(&context, &caller, "/activity", "Activity");
+    if audit.rows.is_empty() && !audit.fault.is_empty() {
+        frame.poll();
+    }
     show(
         StatusCode::OK,
         &ActivityPage {
-            frame: Frame::new(&context, &caller, "/activity", "Activity").live(),
+            frame,
             kinds,
             is_all: params.kind.is_empty(),
             rows: shown.into_iter().map(Row::new).collect(),

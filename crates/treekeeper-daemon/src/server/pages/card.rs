@@ -41,8 +41,12 @@ pub(super) struct Row {
     /// Their commit, unless that is the card's.
     pub(super) commit: Option<Commit>,
     pub(super) cause: Option<Phrase>,
+    /// The stop that other clusters store for them, unless that is the cause.
+    pub(super) stored_stop: Option<Phrase>,
     step: Option<Step>,
     pub(super) button: Option<Offer>,
+    /// The role that the step needs, if the caller lacks it.
+    pub(super) needs: Option<&'static str>,
 }
 
 /// The key that sorts the most troubled cluster first.
@@ -74,15 +78,26 @@ impl Card {
             }
         }
         for row in &mut rows {
-            row.button = row
-                .step
-                .as_ref()
-                .and_then(|step| offers.of_step(stage, &row.names, step));
+            let Some(step) = &row.step else {
+                continue;
+            };
+            row.button = offers.of_step(stage, &row.names, step);
+            row.needs = (!offers.may(step.role(), stage)).then(|| step.role().into_str());
         }
 
         let sentence = match own_commit {
             _ if rows.iter().any(|row| row.cause.is_some()) => None,
-            Some(commit) if offers.facts.branch.tip() == Some(commit) => Some("Up to date.".into()),
+            Some(commit) if offers.facts.branch.tip() == Some(commit) => {
+                let is_git_down = clusters.iter().any(|(_, status)| status.has(Kind::GitDown));
+                Some(
+                    if is_git_down {
+                        "Up to date as of the last fetch."
+                    } else {
+                        "Up to date."
+                    }
+                    .into(),
+                )
+            }
             _ => Some(report.sentence.clone()),
         };
         Card {
@@ -127,7 +142,13 @@ impl Row {
             .as_ref()
             .filter(|commit| Some(*commit) != own_commit);
         let cause = cause_of(status).and_then(|cause| Quotations::default().condense(&cause));
+        let stored_stop = status
+            .find(Kind::StopDue)
+            .map(Condition::message)
+            .filter(|stop| Some(stop) != cause.as_ref());
         Row {
+            stored_stop: stored_stop.map(Phrase::capitalized),
+            needs: None,
             names: vec![cluster.name.clone()],
             state: status.state(),
             tone: tone(status),
@@ -147,6 +168,7 @@ impl Row {
                 row.tone,
                 commit,
                 row.cause.as_ref().map(sentences::timeless),
+                row.stored_stop.is_some(),
                 row.step(),
             )
         };

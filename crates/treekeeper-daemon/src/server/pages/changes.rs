@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 use treekeeper_model::{Phrase, ZnodePath, printable};
@@ -27,9 +28,8 @@ pub(super) struct Changes {
 /// A top-level znode and its changes.
 pub(super) struct Root {
     pub(super) name: String,
-    pub(super) created: usize,
-    pub(super) changed: usize,
-    pub(super) deleted: usize,
+    /// The color, the word and the number of each kind of change.
+    pub(super) counts: Vec<(&'static str, &'static str, usize)>,
     pub(super) is_open: bool,
     pub(super) changes: Vec<ChangeView>,
     /// The number of omitted changes, and the link to them.
@@ -53,12 +53,36 @@ pub(super) struct ChangeView {
     /// The cause of the difference, if it is known.
     pub(super) origin: &'static str,
     pub(super) lines: Vec<Line>,
+    /// The link to all lines, if some are left out.
+    pub(super) all_lines: Option<String>,
 }
 
 /// A line of a plan.
 pub(super) struct Line {
     pub(super) tone: &'static str,
     pub(super) text: String,
+}
+
+/// The query parameters that select which changes are shown.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ChangeParams {
+    root: String,
+    from: usize,
+    full: String,
+}
+
+impl ChangeParams {
+    /// Returns the selected range on a page.
+    pub(super) fn on<'a>(&'a self, page: &'a str) -> ChangeRange<'a> {
+        ChangeRange {
+            page,
+            parameters: &[],
+            root: &self.root,
+            from: self.from,
+            full: &self.full,
+        }
+    }
 }
 
 /// The range of changes to show, and the page that shows them.
@@ -72,12 +96,21 @@ pub(super) struct ChangeRange<'a> {
     pub(super) root: &'a str,
     /// The offset into the changes of `root`, or else into the top-level znodes.
     pub(super) from: usize,
+    /// The znode whose change is shown with all of its lines.
+    pub(super) full: &'a str,
 }
 
 impl ChangeRange<'_> {
     fn address(&self, root: &str, from: usize) -> String {
         let from = from.to_string();
         let own = [("root", root), ("from", if from == "0" { "" } else { &from })];
+        address(self.page, &[self.parameters, &own].concat())
+    }
+
+    /// Returns the address of this range with all lines of one znode.
+    fn in_full(&self, path: &ZnodePath) -> String {
+        let from = self.from.to_string();
+        let own = [("root", self.root), ("from", &from), ("full", path.as_str())];
         address(self.page, &[self.parameters, &own].concat())
     }
 }
@@ -144,6 +177,18 @@ impl Changes {
     }
 }
 
+/// Returns the color and the word of a change. Drift is named by its state, and not by the write that would revert it.
+fn label(action: &str, plan: &MaskedPlan) -> (&'static str, &'static str) {
+    match (action, plan.kind()) {
+        ("create", PlanKind::Drift) => (WAIT, "missing"),
+        ("change", PlanKind::Drift) => (WAIT, "changed"),
+        (_, PlanKind::Drift) => (WAIT, "extra"),
+        ("create", _) => (GOOD, "create"),
+        ("change", _) => (WAIT, "change"),
+        _ => (BAD, "delete"),
+    }
+}
+
 fn is_delete(change: &ListedChange<'_>) -> bool {
     change.action == "delete"
 }
@@ -159,16 +204,19 @@ impl Root {
         part: ChangeRange<'_>,
     ) -> Root {
         changes.sort_by_key(|change| !is_delete(change));
-        let count = |action: &str| changes.iter().filter(|change| change.action == action).count();
+        let mut counts = Vec::new();
+        for action in ["delete", "change", "create"] {
+            let (tone, word) = label(action, plan);
+            let count = changes.iter().filter(|change| change.action == action).count();
+            counts.extend((count > 0).then_some((tone, word, count)));
+        }
         let left_out = changes.len().saturating_sub(from + shown_max);
         let shown = changes.iter().skip(from).take(shown_max);
         Root {
             name: printable(&format!("/{name}")).into_owned(),
-            created: count("create"),
-            changed: count("change"),
-            deleted: count("delete"),
-            is_open,
-            changes: shown.map(|placed| ChangeView::new(placed, plan)).collect(),
+            counts,
+            is_open: is_open || changes.iter().any(|change| change.path.as_str() == part.full),
+            changes: shown.map(|placed| ChangeView::new(placed, plan, part)).collect(),
             more: (left_out > 0).then(|| (left_out, part.address(name, from + shown_max))),
         }
     }
@@ -176,15 +224,17 @@ impl Root {
 
 impl ChangeView {
     /// Returns the view of one change, made from the lines that the command line prints for it.
-    pub(super) fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
-        // The first line names the znode.
-        let lines = plan.lines_of(change).into_iter().skip(1);
-        let path = printable(change.path.as_str()).into_owned();
-        let (tone, word) = match change.action {
-            "create" => (GOOD, "create"),
-            "change" => (WAIT, "change"),
-            _ => (BAD, "delete"),
+    pub(super) fn new(change: &ListedChange<'_>, plan: &MaskedPlan, part: ChangeRange<'_>) -> ChangeView {
+        let lines = if change.path.as_str() == part.full {
+            plan.in_full().lines_of(change)
+        } else {
+            plan.lines_of(change)
         };
+        let is_partial = lines.iter().any(|(colour, _)| *colour == Colour::Omitted);
+        // The first line names the znode.
+        let lines = lines.into_iter().skip(1);
+        let path = printable(change.path.as_str()).into_owned();
+        let (tone, word) = label(change.action, plan);
 
         let is_done = plan.kind() == PlanKind::Done;
         ChangeView {
@@ -211,6 +261,7 @@ impl ChangeView {
                 Some(Origin::Both) => "this commit and drift",
             },
             lines: lines.map(|(colour, text)| Line::new(colour, text)).collect(),
+            all_lines: is_partial.then(|| part.in_full(change.path)),
             znode: change.path.clone(),
         }
     }
@@ -219,7 +270,7 @@ impl ChangeView {
 impl Line {
     fn new(colour: Colour, text: String) -> Line {
         let tone = match colour {
-            Colour::None => PLAIN,
+            Colour::None | Colour::Omitted => PLAIN,
             Colour::Green => GOOD,
             Colour::Yellow => WAIT,
             Colour::Red => BAD,

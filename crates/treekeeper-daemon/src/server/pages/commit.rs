@@ -1,5 +1,6 @@
 //! A commit as every page shows it: subject, author, age and a link to the forge (`commit.html`).
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use treekeeper_core::report::history::{CommitReport, Commits};
@@ -54,14 +55,13 @@ impl Commit {
 
     /// Returns the author's name without the email address.
     pub(super) fn author(&self) -> &str {
-        let author = self.known.as_ref().map_or("", |known| &known.author);
-        author.rsplit_once(" <").map_or(author, |(name, _)| name)
+        self.known.as_ref().map_or("", CommitReport::author_name)
     }
 }
 
 /// Reads the descriptions of commits from the mirror; returns none if that takes too long.
 pub(super) async fn read(context: &RequestContext, ids: Vec<String>) -> Commits {
-    tokio::time::timeout(READ_MAX, context.reader().commits(ids))
-        .await
-        .unwrap_or_default()
+    let commits = tokio::time::timeout(READ_MAX, context.reader().commits(ids)).await;
+    context.is_outdated.fetch_or(commits.is_err(), Ordering::Relaxed);
+    commits.unwrap_or_default()
 }

@@ -38,6 +38,8 @@ struct FleetPage {
     /// The color of the headline.
     tone: &'static str,
     problems: Vec<Phrase>,
+    /// The actions on all stages.
+    offers: Vec<Offer>,
     stages: Vec<Card>,
     pipeline: Pipeline,
     /// Whether the clusters have pages below `/clusters`.
@@ -72,9 +74,12 @@ pub(crate) async fn fleet(
     let facts = context.fleet.facts();
     let offers = Offers::new(&context, &caller, &facts);
 
-    let frame = Frame::new(&context, &caller, "/fleet", "Fleet")
-        .live()
-        .naming(&known);
+    let mut frame = Frame::new(&context, &caller, "/fleet", "Fleet").naming(&known);
+    // The problems have the failure of a shared fetch.
+    frame.git_failure.take_if(|_| !report.problems.is_empty());
+    if answers.iter().any(|row| row.word == RUNNING) {
+        frame.poll();
+    }
     let card = |stage| Card::new(stage, &offers, &known);
     let stages: Vec<Card> = report.stages.iter().map(card).collect();
 
@@ -89,6 +94,7 @@ pub(crate) async fn fleet(
         },
         attention,
         problems: report.problems,
+        offers: offers.of_fleet(),
         stages,
         pipeline: Pipeline::of(&offers, &rows, &known),
         // Only a configuration with `[clusters]` has shared git sources.
@@ -128,10 +134,6 @@ fn rows(facts: &Facts) -> Vec<Revision> {
 }
 
 impl FleetPage {
-    fn is_running(&self) -> bool {
-        self.answers.iter().any(|row| row.word == RUNNING)
-    }
-
     /// Returns the words of the headline, which are wrapped whole although names have hyphens.
     fn words(&self, headline: &Phrase) -> Vec<String> {
         let parts = self.frame.phrase(headline).into_iter();

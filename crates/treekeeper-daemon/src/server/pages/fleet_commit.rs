@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::Query;
-use axum::extract::rejection::QueryRejection;
+use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::future::join_all;
@@ -18,7 +17,7 @@ use treekeeper_model::Revision;
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};
 use super::{Frame, commit, show};
-use crate::server::fleet::CommitParams;
+use crate::server::form::{field, fields};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
 
@@ -33,35 +32,39 @@ struct CommitPage {
     row: Row,
     /// Its change in the stage of each cell.
     plans: Vec<FleetPlan>,
+    is_on_branch: bool,
+    /// Whether long values are shown in full.
+    is_full: bool,
 }
 
 /// Returns the page of a commit.
 pub(crate) async fn page(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    followed: Result<Query<CommitParams>, QueryRejection>,
+    RawQuery(query): RawQuery,
 ) -> Response {
-    let Ok(Query(followed)) = followed else {
-        return answer::problem(&Problem::usage("`revision` must be specified exactly once"));
+    let fields = fields(&query.unwrap_or_default());
+    let Some(revision) = field(&fields, "revision") else {
+        return answer::problem(&Problem::usage("`revision` must be specified"));
     };
-    let (commit, facts) = match context.followed(&followed.revision).await {
+    let is_full = field(&fields, "full").is_some();
+    let (commit, facts) = match context.followed(revision).await {
         Ok(found) => found,
         Err(problem) => return answer::problem(&problem),
     };
 
+    let known = commit::read(&context, vec![commit.to_string()]).await;
+    let parent = known
+        .get(commit.as_str())
+        .and_then(|commit| commit.parents.first());
+    let before = |member: &Member| before(&facts, member, &commit).or(parent.cloned());
+
     // In each visible stage, compare the commit with the one that each cluster had before it.
     let mut changes = Vec::new();
     for stage in facts.shown_stages() {
-        changes.push(
-            context
-                .fleet
-                .changes(&facts, stage, &commit, |member| before(&facts, member, &commit)),
-        );
+        changes.push(context.fleet.changes(&facts, stage, &commit, before, is_full));
     }
-    let (plans, known) = tokio::join!(
-        join_all(changes),
-        commit::read(&context, vec![commit.to_string()])
-    );
+    let plans = join_all(changes).await;
 
     // The page shows this commit's row of the pipeline table, with the buttons that the caller may use.
     let offers = Offers::new(&context, &caller, &facts);
@@ -72,21 +75,33 @@ pub(crate) async fn page(
         cell.progress.clusters.sort_by_key(|cluster| cluster.state);
     }
 
-    let frame = Frame::new(&context, &caller, "/fleet", format!("Commit {commit:.12}")).live();
-    show(StatusCode::OK, &CommitPage { frame, row, plans })
+    let mut frame = Frame::new(&context, &caller, "/fleet", format!("Commit {commit:.12}"));
+    if !plans.iter().all(FleetPlan::is_complete) {
+        frame.poll();
+    }
+    let page = CommitPage {
+        frame,
+        row,
+        plans,
+        is_on_branch: facts.branch.age(&commit).is_some(),
+        is_full,
+    };
+    show(StatusCode::OK, &page)
 }
 
-/// Returns the commit that a cluster had before this one, or has now; otherwise the one before it on the branch.
+/// Returns the commit that a cluster had before this one, or has now, if its verdicts tell.
 fn before(facts: &Facts, member: &Member, commit: &Revision) -> Option<Revision> {
-    let is_older = |other: &&Revision| *other != commit && !facts.branch.is_newer(other, Some(commit));
-    let had = member
-        .health
-        .ledger
-        .verdicts
-        .iter()
-        .filter(|it| it.rolled_back_to.is_none());
-    let had = had.map(|it| &it.commit).rfind(is_older);
-    had.or_else(|| facts.branch.commits().get(facts.branch.age(commit)? + 1))
+    let verdicts = member.health.ledger.verdicts.iter();
+    let earlier = verdicts.take_while(|it| it.commit != *commit);
+    let had = earlier
+        .filter(|it| it.rolled_back_to.is_none())
+        .map(|it| &it.commit);
+    // The branch cannot order a commit that a force push has removed.
+    if facts.branch.age(commit).is_none() {
+        return member.verdict(commit).and(had.last()).cloned();
+    }
+    had.filter(|other| !facts.branch.is_newer(other, Some(commit)))
+        .last()
         .cloned()
 }
 

@@ -38,10 +38,9 @@ pub(crate) enum Place {
 pub(crate) static ROUTES: LazyLock<Vec<(String, Form, Place)>> = LazyLock::new(|| {
     let mut routes = Vec::new();
     for &form in Form::VARIANTS {
-        let is_of_fleet = form.on_commit().is_some() || ActionKind::FLEET_ACTIONS.contains(&form.kind());
-        let is_of_cluster = matches!(form.on_commit(), None | Some(CommitAction::Retry));
-        for (place, exists) in [(Place::Cluster, is_of_cluster), (Place::Fleet, is_of_fleet)] {
-            routes.extend(exists.then(|| (form.address(place), form, place)));
+        routes.push((form.address(Place::Fleet), form, Place::Fleet));
+        if matches!(form.on_commit(), None | Some(CommitAction::Retry)) {
+            routes.push((form.address(Place::Cluster), form, Place::Cluster));
         }
     }
     routes

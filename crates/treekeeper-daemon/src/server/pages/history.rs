@@ -8,16 +8,16 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
-use serde::Deserialize;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::history::SavedZnode;
+use treekeeper_core::report::history::{KnownDeployment, SavedZnode};
+use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::{Revision, printable};
 use treekeeper_sync::action::ActionKind;
 
-use super::changes::{ChangeRange, Changes};
-use super::review::read_optional;
-use super::timeline::{Row, Timeline};
-use super::{Frame, may, show};
+use super::changes::{ChangeParams, Changes};
+use super::reads::{read, read_optional};
+use super::timeline::{Row, Timeline, verdict};
+use super::{Frame, GOOD, may, show};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
 
@@ -42,7 +42,7 @@ pub(crate) async fn history(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
-    let answer = match context.reader().read(ClusterQuery::History).await {
+    let answer = match read(&context, ClusterQuery::History).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -56,7 +56,7 @@ pub(crate) async fn history(
     show(
         StatusCode::OK,
         &HistoryPage {
-            frame: Frame::new(&context, &caller, "/history", "History").live(),
+            frame: Frame::new(&context, &caller, "/history", "History"),
             converge_ms_max: timeline
                 .rows
                 .iter()
@@ -72,14 +72,6 @@ pub(crate) async fn history(
     )
 }
 
-/// The query parameters that select which changes of a deployment are shown.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct HistoryParams {
-    root: String,
-    from: usize,
-}
-
 /// The page of one deployment.
 #[derive(Template)]
 #[template(path = "deployment.html")]
@@ -87,7 +79,10 @@ struct DeploymentPage {
     frame: Frame,
     row: Row,
     changes: Changes,
-    is_empty: bool,
+    /// Why the commit has failed.
+    reason: Option<String>,
+    /// Sentences about the list of changes.
+    notes: Vec<String>,
     /// The first znodes of its backup, and how many more there are.
     backup: (Vec<SavedZnode>, usize),
     may_go_back: bool,
@@ -98,13 +93,12 @@ pub(crate) async fn deployment(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
-    Query(params): Query<HistoryParams>,
+    Query(params): Query<ChangeParams>,
 ) -> Response {
     let Ok(Path(number)) = number else {
         return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
     };
-    let reader = context.reader();
-    let answer = match reader.read(ClusterQuery::Deployment(number)).await {
+    let answer = match read(&context, ClusterQuery::Deployment(number)).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -117,19 +111,18 @@ pub(crate) async fn deployment(
         ..*saved
     };
     let page = format!("/history/{number}");
-    let part = ChangeRange {
-        page: &page,
-        parameters: &[],
-        root: &params.root,
-        from: params.from,
-    };
     let status = context.handle.snapshot().report;
-    let row = Row::new(known, commits, &status, status.commit().map(Revision::as_str));
+    let mut row = Row::new(known, commits, &status, status.commit().map(Revision::as_str));
+    // That a commit had passed does not show that a rollback to it has worked.
+    row.verdict =
+        verdict(known, &status).filter(|(_, tone)| row.is_deployment && !(row.is_rollback && *tone == GOOD));
+    let stored =
+        Revision::parse(&known.commit).and_then(|commit| status.reading()?.ledger()?.verdict(&commit));
 
     // Plan the rollback, and hide its button if no override would get it accepted.
     // The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
-    if may_go_back && row.is_deployment && !row.is_deployed {
+    if may_go_back && row.is_deployment && !row.is_deployed && !row.back.is_empty() {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
         may_go_back = planned.is_none_or(
             |answer| matches!(&*answer, Answer::Plan(plan, _) if plan.attempt().accepted().is_some()),
@@ -141,8 +134,9 @@ pub(crate) async fn deployment(
         &DeploymentPage {
             frame: Frame::new(&context, &caller, "/history", format!("Deployment {number}")),
             row,
-            changes: Changes::of(plan, part),
-            is_empty: plan.count() == 0,
+            changes: Changes::of(plan, params.on(&page)),
+            reason: stored.and_then(|verdict| verdict.reason.clone()),
+            notes: notes(known, plan),
             backup: (
                 known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
                 known.backup.len().saturating_sub(SAVED_SHOWN_MAX),
@@ -150,4 +144,24 @@ pub(crate) async fn deployment(
             may_go_back,
         },
     )
+}
+
+/// Returns why the list of a deployment's changes is empty, or differs from its counts.
+fn notes(deployment: &KnownDeployment, plan: &MaskedPlan) -> Vec<String> {
+    let unread = plan.ending().warnings;
+    if !unread.is_empty() {
+        return unread
+            .iter()
+            .map(|warning| format!("Warning: {warning}."))
+            .collect();
+    }
+
+    let mut notes = Vec::from_iter(deployment.kept_sentences());
+    if plan.count() == 0 && notes.is_empty() {
+        notes.push("Both commits define the same tree.".to_owned());
+    }
+    if plan.changes().count() != deployment.created + deployment.changed + deployment.deleted {
+        notes.push("This is the difference between the commits. The counts above differ from it, because other clients had changed the live tree.".to_owned());
+    }
+    notes
 }

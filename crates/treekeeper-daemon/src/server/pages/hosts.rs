@@ -1,6 +1,6 @@
 //! The hosts page, which lists the hosts that need attention first.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use askama::Template;
@@ -13,9 +13,10 @@ use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::hosts::{HostRow, HostsReport};
 use treekeeper_core::status::hosts::HostState;
-use treekeeper_model::Phrase;
+use treekeeper_model::{Phrase, SpanKind, phrase, short_version};
 use treekeeper_sync::operation::Timestamp;
 
+use super::reads::read;
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
 use crate::server::form::address;
 use crate::server::gate::Caller;
@@ -89,7 +90,7 @@ struct Row {
     name: String,
     role: String,
     version: String,
-    /// When the host's agent last started or deployed.
+    /// When the host's agent last started or deployed, or was last seen if it is missing.
     last: String,
     tone: &'static str,
     word: &'static str,
@@ -100,8 +101,8 @@ struct Row {
 
 impl Row {
     /// Returns the table row of a host. A failed deploy is shown in preference to a failed repair.
-    fn new(host: &HostRow) -> Row {
-        let absence = (host.state == HostState::Missing).then(|| since(host.absence()));
+    fn new(host: &HostRow, last_seen: Option<&Timestamp>) -> Row {
+        let absence = (host.state == HostState::Missing).then(|| since(host.absence(), last_seen));
         let drained = host.drained.as_ref().map(|drained| format!("drained {drained}"));
         let details: Vec<Phrase> = host
             .distance()
@@ -118,12 +119,11 @@ impl Row {
         Row {
             name: host.name.clone(),
             role: host.role.clone().unwrap_or_default(),
-            version: host
-                .version
-                .as_deref()
-                .map(super::shown_version)
+            version: host.version.as_deref().map(shown_version).unwrap_or_default(),
+            last: last_seen
+                .map(ToString::to_string)
+                .or(host.last.clone())
                 .unwrap_or_default(),
-            last: host.last.clone().unwrap_or_default(),
             tone: tone(host.state),
             word: host.state.into_str(),
             detail: Phrase::joined(&details, "; "),
@@ -132,15 +132,23 @@ impl Row {
     }
 }
 
-/// Returns the description of a host's absence without the leading word "missing".
-pub(super) fn since(absence: &Phrase) -> Phrase {
-    absence.replacing(|text, _| {
-        Some(
-            text.strip_prefix("missing")?
-                .trim_start_matches([',', ' '])
-                .to_owned()
-                .into(),
-        )
+/// Returns a host's version for display.
+fn shown_version(version: &str) -> String {
+    match version {
+        // The host has never deployed.
+        "None" => "none".to_owned(),
+        _ => short_version(version),
+    }
+}
+
+/// Returns the description of a host's absence without the leading word "missing". The roster's time is replaced if
+/// this daemon has seen the host go.
+pub(super) fn since(absence: &Phrase, last_seen: Option<&Timestamp>) -> Phrase {
+    absence.replacing(|text, kind| match (text.strip_prefix("missing"), last_seen) {
+        (Some(_), Some(_)) => Some("last seen at ".into()),
+        (Some(rest), None) => Some(rest.trim_start_matches([',', ' ']).to_owned().into()),
+        (None, Some(at)) if *kind == SpanKind::Time => Some(phrase!("{}", at)),
+        (None, _) => None,
     })
 }
 
@@ -169,19 +177,27 @@ pub(crate) async fn hosts(
     Extension(caller): Extension<Caller>,
     Query(filter): Query<HostFilter>,
 ) -> Response {
-    let answer = match context.reader().read(ClusterQuery::Hosts).await {
+    let answer = match read(&context, ClusterQuery::Hosts).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
     let Answer::Hosts(report) = &*answer else {
         unreachable!("hosts answer a question about them");
     };
-    let frame = Frame::new(&context, &caller, "/hosts", "Hosts").live();
-    show(StatusCode::OK, &page(frame, report, &filter))
+    let frame = Frame::new(&context, &caller, "/hosts", "Hosts");
+    show(
+        StatusCode::OK,
+        &page(frame, report, &filter, &context.handle.snapshot().last_seen),
+    )
 }
 
 /// Returns one page of the hosts that match the filter; its totals count all hosts.
-fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
+fn page(
+    frame: Frame,
+    report: &HostsReport,
+    filter: &HostFilter,
+    last_seen: &BTreeMap<String, Timestamp>,
+) -> HostsPage {
     let mut hosts: Vec<&HostRow> = report.hosts.iter().collect();
     hosts.sort_by_key(|host| rank(host.state));
 
@@ -228,7 +244,9 @@ fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
         all,
         total: report.total,
         converged,
-        rows: shown.map(|host| Row::new(host)).collect(),
+        rows: shown
+            .map(|host| Row::new(host, last_seen.get(&host.name)))
+            .collect(),
         more: (left_out > 0).then(|| (left_out, filter.address(&filter.state, &next.to_string()))),
     }
 }

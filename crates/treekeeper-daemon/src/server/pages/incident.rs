@@ -10,9 +10,9 @@ use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, counted, printable};
 
-use super::changes::ChangeView;
+use super::changes::{ChangeRange, ChangeView};
 use super::commit::Commit;
-use super::review::read_optional;
+use super::reads::read_optional;
 use crate::server::RequestContext;
 
 /// The most znodes whose differences are shown; more would push the next step off the screen.
@@ -160,7 +160,7 @@ fn add_differences(suspects: &mut [Suspect], plan: &MaskedPlan) {
         });
         suspect.differences = own
             .take(room)
-            .map(|change| ChangeView::new(&change, plan))
+            .map(|change| ChangeView::new(&change, plan, ChangeRange::default()))
             .collect();
         room -= suspect.differences.len();
     }

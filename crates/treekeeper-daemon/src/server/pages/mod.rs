@@ -6,6 +6,7 @@
 pub(super) mod activity;
 mod card;
 mod changes;
+pub(super) mod choice;
 mod code;
 mod commit;
 pub(super) mod fleet;
@@ -19,9 +20,10 @@ mod offers;
 pub(super) mod overview;
 mod pipeline;
 pub(super) mod plan;
+mod reads;
 pub(super) mod refresh;
 pub(super) mod refused;
-mod review;
+mod search;
 mod sentences;
 mod side_tree;
 mod solr;
@@ -31,6 +33,7 @@ pub(super) mod tree;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -39,12 +42,13 @@ use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::status::drift::{Drift, UnknownDrift};
 use treekeeper_core::status::{ClusterStatus, HealthReason, HealthState, Kind, State, SyncState};
 use treekeeper_model::code::Code;
-use treekeeper_model::{CommandLine, short_version, unprintable, with_hidden};
+use treekeeper_model::{CommandLine, Phrase, printable, unprintable, with_hidden};
 use treekeeper_sync::access::{Role, judge};
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;
 
 pub(crate) use self::sentences::Part;
+use super::form::address;
 use super::gate::Caller;
 use super::prefix::Prefix;
 use super::{RequestContext, assets};
@@ -83,10 +87,29 @@ pub(crate) struct Frame {
     pub(crate) has_hosts: bool,
     /// Whether the daemon withholds the data of znodes until it has tokens.
     pub(crate) shows_only_status: bool,
-    /// Whether the page reloads on changes, unless the user is filling in a form.
-    pub(crate) is_live: bool,
+    pub(crate) renewal: Renewal,
+    /// The path and the query of the page.
+    address: String,
+    /// Whether the page's content may be older than an outage, so that none of it may look well.
+    pub(crate) is_stale: bool,
+    /// Why the branch may have newer commits than the page knows.
+    pub(crate) git_failure: Option<Phrase>,
     /// The generation of the published state; the page's content is at least this new.
     pub(crate) generation: u64,
+}
+
+/// How an open page stays current.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Renewal {
+    /// The page says nothing about a cluster.
+    Never,
+    /// The page asks for itself on news.
+    OnNews,
+    /// The page also asks every few seconds, because no news would announce its next change.
+    Polled,
+    /// The content stays, and the header follows the page at `source`. If that has another digest in `shown`, the
+    /// content is out of date.
+    Kept { source: String, shown: String },
 }
 
 /// The parts of the dashboard: address and name.
@@ -100,10 +123,9 @@ const PARTS: [(&str, &str); 6] = [
 ];
 
 impl Frame {
-    /// Returns the header and navigation of a page; `part` is the path of its navigation entry.
+    /// Returns the header and navigation of a page whose reads have ended; `part` is the path of its navigation entry.
     fn new(context: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
-        let report = context.handle.published();
-        let report = &report.borrow().report;
+        let report = &context.handle.snapshot().report;
         let state = report.state();
         let is_stopped = report.has(Kind::Stopped);
         // Only a page about a single cluster shows a cluster's name and state in its header.
@@ -141,7 +163,14 @@ impl Frame {
                     }
             }),
             shows_only_status: context.shows_only_status(),
-            is_live: false,
+            renewal: if context.is_outdated.load(Ordering::Relaxed) {
+                Renewal::Polled
+            } else {
+                Renewal::OnNews
+            },
+            address: context.target.clone(),
+            is_stale: is_of_one && report.has(Kind::Unreachable),
+            git_failure: report.fetch_failures().into_iter().flatten().next(),
             generation: caller.generation,
         }
     }
@@ -164,7 +193,10 @@ impl Frame {
             has_fleet: false,
             has_hosts: true,
             shows_only_status: false,
-            is_live: false,
+            renewal: Renewal::Never,
+            address: String::new(),
+            is_stale: false,
+            git_failure: None,
             generation: 0,
         }
     }
@@ -185,11 +217,30 @@ impl Frame {
         self.command(&CommandLine::new(words).with_all(argument))
     }
 
-    fn live(self) -> Frame {
-        Frame {
-            is_live: true,
-            ..self
+    /// Returns whether the whole page is replaced when it is renewed.
+    pub(crate) fn is_live(&self) -> bool {
+        matches!(self.renewal, Renewal::OnNews | Renewal::Polled)
+    }
+
+    /// Returns the address that fetches the branch, and then returns to this page.
+    pub(crate) fn refresh(&self) -> String {
+        address("/refresh", &[("next", &self.address)])
+    }
+
+    /// Makes the page ask for itself every few seconds.
+    fn poll(&mut self) {
+        self.renewal = Renewal::Polled;
+    }
+
+    /// Marks a page whose read has failed. That can be the first sign of an outage, which the header does not have yet.
+    fn mark_unread(&mut self) {
+        self.poll();
+        self.is_stale = true;
+        if self.tone == GOOD && !self.word.is_empty() {
+            self.word = State::Unknown.into_str();
+            self.tone = PLAIN;
         }
+        self.tags.retain(|(_, _, tone)| *tone != GOOD);
     }
 
     pub(crate) fn parts(&self) -> impl Iterator<Item = &'static (&'static str, &'static str)> {
@@ -202,8 +253,8 @@ impl Frame {
         assets::STYLE.address()
     }
 
-    pub(crate) fn script(&self) -> String {
-        assets::SCRIPT.address()
+    pub(crate) fn scripts(&self) -> [String; 2] {
+        [assets::PAGE_SCRIPT.address(), assets::LIVE_SCRIPT.address()]
     }
 
     pub(crate) fn icon(&self) -> String {
@@ -219,6 +270,8 @@ fn tags(status: &ClusterStatus) -> [Tag; 2] {
     let sync = status.sync();
     let health = status.health();
     let of_sync = match sync.status {
+        // The branch may have moved.
+        SyncState::Synced if status.fetch_failures().iter().any(Option::is_some) => WAIT,
         SyncState::Synced => GOOD,
         SyncState::OutOfSync => WAIT,
         SyncState::Unknown => PLAIN,
@@ -255,15 +308,6 @@ fn has_hosts(status: &ClusterStatus) -> bool {
         || !status.missing().is_empty()
         || status.hosts_unknown().is_some()
         || status.codes().contains(&Code::MISSING_HOSTS)
-}
-
-/// Returns a reported version for display.
-fn shown_version(version: &str) -> String {
-    match version {
-        "None" => "stopped".to_owned(),
-        "False" => "paused".to_owned(),
-        _ => short_version(version),
-    }
 }
 
 /// Returns the color of a cluster. Red is for one that has failed, is stopped or cannot be read.
@@ -330,7 +374,7 @@ fn shown(page: &str) -> Cow<'_, str> {
     let mut text = String::with_capacity(page.len() + 64);
     for (character, is_hidden) in with_hidden(page) {
         if is_hidden && character != '\n' {
-            text.extend(character.escape_unicode())
+            text.push_str(&printable(&character.to_string()))
         } else {
             text.push(character)
         }
@@ -353,7 +397,7 @@ mod tests {
         assert_eq!(shown("<p>a\n</p>"), "<p>a\n</p>");
         assert_eq!(
             shown("a\u{202e}b\u{200b}\u{1b}\t"),
-            "a\\u{202e}b\\u{200b}\\u{1b}\\u{9}"
+            "a\\u{202e}b\\u{200b}\\u{1b}\\t"
         );
     }
 }

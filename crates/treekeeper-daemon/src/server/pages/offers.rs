@@ -4,15 +4,15 @@ use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::StageActions;
 use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_core::status::ClusterStatus;
-use treekeeper_model::Revision;
+use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::access::Role;
-use treekeeper_sync::action::{Action, ActionKind, Step};
+use treekeeper_sync::action::{ActionKind, Step};
 use treekeeper_sync::operation::Timestamp;
 
 use super::form::{Form, Place};
 use super::steps::Button;
 use crate::server::RequestContext;
-use crate::server::form::address;
+use crate::server::form::{address, fields};
 use crate::server::gate::Caller;
 
 /// A link to the form of an action.
@@ -81,41 +81,96 @@ impl<'a> Offers<'a> {
             .collect()
     }
 
-    /// Returns the button of a step that these clusters share. It acts on the first, unless it is one for the stage.
+    /// Returns the actions that lift a hold in several stages at once.
+    pub(super) fn of_fleet(&self) -> Vec<Offer> {
+        let mut offers = Vec::new();
+        for kind in [ActionKind::Resume, ActionKind::Unpin] {
+            let stages = self
+                .actions
+                .iter()
+                .filter(|stage| stage.on_stage().contains(&kind));
+            if stages.count() > 1 && self.may(kind.role(), None) {
+                let offer = self.offer(kind, None, None);
+                let title = format!("{} all stages", offer.title);
+                offers.push(Offer {
+                    label: title.clone(),
+                    title,
+                    ..offer
+                });
+            }
+        }
+        offers
+    }
+
+    /// Returns the button of a step that these clusters share. A form acts on all of them, and a page is the first one's.
     pub(super) fn of_step(&self, stage: Option<usize>, names: &[String], step: &Step) -> Option<Offer> {
         let button = Button::of_step(step)
             .filter(|button| self.may(button.role, stage) && button.address != "/fleet")?;
-        if let (Some(Action::Rollback(_)), Some(commit)) = (step.run(), &step.commit)
-            && self.actions[stage.unwrap_or_default()].shares_rollback(commit)
-        {
-            let rollback = self.offer(ActionKind::Rollback, stage, Some(commit));
-            return Some(Offer {
-                style: "",
-                ..rollback
-            });
+        let name = names.first()?;
+        let mut offer = Offer {
+            is_approval: false,
+            title: button.title.to_owned(),
+            label: format!("{} in {}", button.title, listed(names, NAMED_MAX)),
+            address: button.address.clone(),
+            style: if button.is_plain { "plain" } else { "" },
+        };
+        // Only a configuration with `[clusters]` has shared git sources.
+        if button.address.starts_with("/fleet/") || self.context.fleet.sources.is_empty() {
+            return Some(offer);
         }
 
-        let name = names.first()?;
-        let label = format!("{} in {name}", button.title);
-        let is_of_stage = button.address.starts_with("/fleet/");
-        // Only a configuration with `[clusters]` has shared git sources.
-        let has_own_page = !is_of_stage && !self.context.fleet.sources.is_empty();
-        let prefix = if has_own_page {
-            format!("/clusters/{name}")
+        // A number of deployments could take each cluster to another commit.
+        let is_rollback = button
+            .address
+            .starts_with(&Form::Rollback.address(Place::Cluster));
+        match button.address.strip_prefix("/orders/") {
+            Some(form) if names.len() > 1 && (step.commit.is_some() || !is_rollback) => {
+                let is_refused = |commit| stage.is_some_and(|stage| !self.facts.can_roll_back(stage, commit));
+                let may_be_whole = !(is_rollback && step.commit.as_ref().is_some_and(is_refused));
+                offer.address = self.form_of_several(form, stage, names, may_be_whole);
+            }
+            _ => {
+                offer.address = format!("/clusters/{name}{}", button.address);
+                offer.label = format!("{} in {name}", button.title);
+                if names.len() > 1 {
+                    offer.title.clone_from(&offer.label);
+                }
+            }
+        }
+        Some(offer)
+    }
+
+    /// Returns the address of a form with its query, for some clusters of a stage. It lists them or the others, whichever
+    /// are fewer, since a proxy refuses a long address.
+    fn form_of_several(
+        &self,
+        form: &str,
+        stage: Option<usize>,
+        names: &[String],
+        may_be_whole: bool,
+    ) -> String {
+        let members = self
+            .facts
+            .members
+            .iter()
+            .filter(|it| stage.is_none() || it.stage == stage);
+        let others = Vec::from_iter(
+            members
+                .map(|it| it.name.clone())
+                .filter(|name| !names.contains(name)),
+        );
+        let list = if others.len() < names.len() && (may_be_whole || !others.is_empty()) {
+            ("except", others.join(","))
         } else {
-            String::new()
+            ("only", names.join(","))
         };
-        Some(Offer {
-            is_approval: false,
-            title: if names.len() > 1 && !is_of_stage {
-                label.clone()
-            } else {
-                button.title.to_owned()
-            },
-            label,
-            address: prefix + &button.address,
-            style: if button.is_plain { "plain" } else { "" },
-        })
+
+        let (form, query) = form.split_once('?').unwrap_or((form, ""));
+        let own = fields(query);
+        let stage = stage.map_or("", |stage| &self.facts.stages[stage].name);
+        let mut parameters = vec![("stage", stage), (list.0, &list.1)];
+        parameters.extend(own.iter().map(|field| (&field.0[..], &field.1[..])));
+        address(&format!("/fleet/{form}"), &parameters)
     }
 
     /// Returns the rejection of a commit that is still being promoted, in the first stage that the caller may act in.
@@ -163,7 +218,8 @@ impl<'a> Offers<'a> {
         works.then(|| self.offer(ActionKind::Rollback, Some(stage), Some(commit)))
     }
 
-    fn may(&self, role: Role, stage: Option<usize>) -> bool {
+    /// Returns whether the caller has a role in a stage, or in all of them.
+    pub(super) fn may(&self, role: Role, stage: Option<usize>) -> bool {
         self.context.permits(self.caller, self.facts, stage, role).is_ok()
     }
 

@@ -21,7 +21,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
 use super::form::{Form, Place};
-use super::forms::outcome::Submitted;
+use super::forms::outcome::{RUNNING, Submitted};
 use super::hosts::{rank, since, tone};
 use super::incident::Incident;
 use super::solr::Collections;
@@ -145,6 +145,13 @@ pub(crate) async fn overview(
         Timeline::recent(&context, report)
     );
 
+    let mut frame = Frame::new(&context, &caller, "/", "Overview").naming(&known);
+    // The facts have this warning.
+    frame.git_failure = None;
+    if answers.iter().any(|row| row.word == RUNNING) || !timeline.faults.is_empty() {
+        frame.poll();
+    }
+
     let page = Overview {
         commits: commits(report, &known),
         answers,
@@ -158,12 +165,7 @@ pub(crate) async fn overview(
             .collect(),
         forms: forms(report).filter(|form| may(form.kind().role())).collect(),
 
-        ..page(
-            Frame::new(&context, &caller, "/", "Overview")
-                .live()
-                .naming(&known),
-            &snapshot,
-        )
+        ..page(frame, &snapshot)
     };
     show(StatusCode::OK, &page)
 }
@@ -197,6 +199,7 @@ fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
             Condition::UnreadRecord(_)
             | Condition::Broken
             | Condition::HostsBroken(_)
+            | Condition::StopDue
             | Condition::OtherFiles(_) => others.push(("warning", condition.message())),
             Condition::Applying { .. } if report.state() != condition.state() => {
                 others.push(("warning", condition.message()))
@@ -256,7 +259,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         tone: BAD,
         word: "missing",
 
-        error: since(&host.absence),
+        error: since(&host.absence, snapshot.last_seen.get(&host.name)),
     });
     let mut there: Vec<&HostReport> = report
         .hosts()
@@ -429,14 +432,6 @@ mod tests {
         assert_eq!(
             briefing.cause.unwrap(),
             "the [[before_sync]] command check failed"
-        );
-    }
-
-    #[test]
-    fn none_and_false_versions_are_shown_as_stopped_and_paused() {
-        assert_eq!(
-            ["None", "False", "v1"].map(crate::server::pages::shown_version),
-            ["stopped", "paused", "v1"]
         );
     }
 

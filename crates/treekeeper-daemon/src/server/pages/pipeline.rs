@@ -33,6 +33,8 @@ pub(super) struct Cell {
     pub(super) deployed: usize,
     /// Whether the commit has not failed itself, and is only kept out because it has the change of one that did.
     is_held: bool,
+    /// Whether the commit was let into the stage without its gates.
+    pub(super) has_skipped_gates: bool,
     pub(super) offers: Vec<Offer>,
 }
 
@@ -57,6 +59,9 @@ impl Pipeline {
 
                 let stage = facts.stage(&progress.name);
                 let members = stage.into_iter().flat_map(|stage| facts.members_of(stage));
+                let has_skipped_gates = members
+                    .clone()
+                    .any(|it| it.health.ledger.has_skipped_gates(commit));
                 let deployed = members
                     .filter(|it| it.unavailable.is_none() && it.current() == Some(commit))
                     .count();
@@ -66,6 +71,7 @@ impl Pipeline {
                 let has_failed = progress.clusters.iter().any(|it| it.state == CommitState::Failed);
                 Cell {
                     is_held: is_inherited && !has_failed && deployed == 0,
+                    has_skipped_gates,
                     deployed,
                     offers: of_cell,
                     progress,

@@ -7,7 +7,6 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use serde::Deserialize;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::outcome::blockers;
@@ -18,20 +17,13 @@ use treekeeper_model::{Phrase, Revision, counted};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
-use super::changes::{ChangeRange, Changes};
+use super::changes::{ChangeParams, ChangeRange, Changes};
 use super::commit::Commit;
+use super::reads::read;
 use super::steps::{Button, StepView};
 use super::{Frame, may, show};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
-
-/// The query parameters that select which changes are shown.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct PlanPageParams {
-    root: String,
-    from: usize,
-}
 
 /// The page at `/plan` and `/drift`.
 #[derive(Template)]
@@ -49,6 +41,8 @@ struct PlanPage {
     steps: Vec<StepView>,
     /// The sync, if it would be accepted from the caller.
     button: Option<Button>,
+    /// The role that the sync needs, if the caller lacks it.
+    needs: Option<&'static str>,
 }
 
 /// A reason why a plan cannot be applied.
@@ -147,7 +141,7 @@ impl Reason {
 pub(crate) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(params): Query<PlanPageParams>,
+    Query(params): Query<ChangeParams>,
 ) -> Response {
     let query = ClusterQuery::plan(None);
     page(&context, &caller, query, &params).await
@@ -157,7 +151,7 @@ pub(crate) async fn plan(
 pub(crate) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(params): Query<PlanPageParams>,
+    Query(params): Query<ChangeParams>,
 ) -> Response {
     page(&context, &caller, ClusterQuery::Drift(None), &params).await
 }
@@ -167,10 +161,10 @@ async fn page(
     context: &RequestContext,
     caller: &Caller,
     query: ClusterQuery,
-    params: &PlanPageParams,
+    params: &ChangeParams,
 ) -> Response {
     let is_drift = matches!(query, ClusterQuery::Drift(_));
-    let answer = match context.reader().read(query).await {
+    let answer = match read(context, query).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -183,12 +177,7 @@ async fn page(
     } else {
         ("/plan", "Plan")
     };
-    let part = ChangeRange {
-        page: address,
-        parameters: &[],
-        root: &params.root,
-        from: params.from,
-    };
+    let part = params.on(address);
     let commit = Commit::read(
         context,
         plan.attempt().commit.as_ref().map_or("", Revision::as_str),
@@ -201,12 +190,22 @@ async fn page(
         plan.attempt().accepted().as_ref().map(Button::of_sync)
     };
 
+    let mut frame = Frame::new(context, caller, "/plan", title);
+    if plan.failure().is_some() {
+        // The cause, such as a lost session, can end without news.
+        frame.mark_unread();
+    }
+
     // A page that shows only some of the changes links back to the whole plan.
-    let is_part = !params.root.is_empty() || params.from > 0;
+    let is_part = !part.root.is_empty() || part.from > 0;
+    let (button, needs) = match button {
+        Some(button) if !may(context, caller, button.role) => (None, Some(button.role.into_str())),
+        button => (button, None),
+    };
     show(
         StatusCode::OK,
         &PlanPage {
-            frame: Frame::new(context, caller, "/plan", title).live(),
+            frame,
             is_drift,
             steps: plan
                 .steps()
@@ -218,7 +217,8 @@ async fn page(
             commit,
             outline,
             whole: if is_part { address } else { "" },
-            button: button.filter(|button| may(context, caller, button.role)),
+            button,
+            needs,
         },
     )
 }

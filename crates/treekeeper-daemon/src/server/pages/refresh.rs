@@ -3,21 +3,17 @@
 use std::sync::Arc;
 
 use axum::Extension;
+use axum::extract::RawQuery;
 use axum::response::Redirect;
 
-use super::PARTS;
 use crate::server::RequestContext;
-use crate::server::form::{field, fields};
+use crate::server::form::{fields, next};
 
-/// Triggers a fetch, and returns to the part of the dashboard that the form names.
-pub(crate) async fn submit(Extension(context): Extension<Arc<RequestContext>>, body: String) -> Redirect {
+/// Triggers a fetch, and returns to the page that the query names.
+pub(crate) async fn submit(
+    Extension(context): Extension<Arc<RequestContext>>,
+    RawQuery(query): RawQuery,
+) -> Redirect {
     context.fleet.hook();
-
-    let fields = fields(&body);
-    let mut parts = PARTS.into_iter().map(|(address, _)| address).chain(["/fleet"]);
-    Redirect::to(
-        parts
-            .find(|part| field(&fields, "part") == part.strip_prefix('/'))
-            .unwrap_or("/"),
-    )
+    Redirect::to(next(&fields(&query.unwrap_or_default())))
 }

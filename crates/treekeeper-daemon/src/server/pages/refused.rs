@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use treekeeper_model::code::Code;
 
-use super::{Frame, show};
+use super::{Frame, Renewal, show};
 use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
 use crate::server::form::{UnsentForm, address};
@@ -47,6 +47,7 @@ pub(crate) async fn for_people(
     next: Next,
 ) -> Response {
     let is_person = is_of_a_person(request.uri().path(), request.headers());
+    let is_read = request.method().is_safe();
     let mut response = next.run(request).await;
     let details = response.extensions_mut().remove::<RefusalDetails>();
     if !is_person {
@@ -66,22 +67,42 @@ pub(crate) async fn for_people(
     };
 
     let status = response.status();
+    let is_passing = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+    let caller = response.extensions().get::<Caller>();
+    let mut frame = match caller {
+        Some(caller) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
+            Frame::new(context, caller, "/plan", "Never synced")
+        }
+        Some(caller) => Frame::new(context, caller, "", title(status)),
+        // A caller who was refused at the gate may have no read access.
+        None => Frame::bare(&front, title(status)),
+    };
+    // The page repeats nothing of a refused request.
+    frame.address.clear();
+    if status.is_server_error() {
+        frame.mark_unread();
+    }
+    if is_read && is_passing {
+        frame.poll();
+    } else if caller.is_some() && (!is_read || status == StatusCode::UNAUTHORIZED) {
+        // Asking again would give another page, or look like the end of the session.
+        frame.renewal = Renewal::Kept {
+            source: "/".to_owned(),
+            shown: String::new(),
+        };
+    } else if caller.is_none() {
+        frame.renewal = Renewal::Never;
+    }
+
     let page = Refused {
-        frame: match response.extensions().get::<Caller>() {
-            Some(caller) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
-                Frame::new(context, caller, "/plan", "Never synced")
-            }
-            Some(caller) => Frame::new(context, caller, "", title(status)),
-            // A caller who was refused at the gate may have no read access.
-            None => Frame::bare(&front, title(status)),
-        },
+        frame,
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,
         back_to_form: response
             .extensions()
             .get::<UnsentForm>()
             .map(|form| address("/login", &[("next", &form.0)])),
-        is_passing: status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS,
+        is_passing,
         details,
     };
 

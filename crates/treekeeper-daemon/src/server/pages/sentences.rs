@@ -34,6 +34,25 @@ impl Frame {
         parts
     }
 
+    /// Like [`Frame::phrase`], for a sentence of our own, whose backticks enclose commands, options and keys.
+    pub(crate) fn hint(&self, phrase: &Phrase) -> Vec<Part> {
+        let mut parts = Vec::new();
+        for part in self.phrase(phrase) {
+            match part {
+                Part::Text(text) if text.matches('`').count() % 2 == 0 => {
+                    let kinds = [Part::Text, Part::Code].into_iter().cycle();
+                    parts.extend(
+                        text.split('`')
+                            .zip(kinds)
+                            .map(|(piece, kind)| kind(piece.to_owned())),
+                    );
+                }
+                part => parts.push(part),
+            }
+        }
+        parts
+    }
+
     /// Makes sentences name these commits by their subjects.
     pub(super) fn naming(mut self, known: &Commits) -> Frame {
         for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {

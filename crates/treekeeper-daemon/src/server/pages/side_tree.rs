@@ -1,16 +1,17 @@
 //! The tree beside a znode: its ancestors are expanded, and every other znode is a link that expands it.
 
+use std::cmp::Ordering;
+
 use futures_util::future::join_all;
 use treekeeper_app::service::{Answer, Query};
 use treekeeper_model::ZnodePath;
 
+use super::reads::read;
 use crate::server::RequestContext;
 use crate::server::form::address;
 
 /// How many ancestors are expanded; each takes a listing.
 const LEVELS_MAX: usize = 6;
-/// How many siblings are shown before and after an expanded znode.
-const SIBLINGS_MAX: usize = 12;
 
 /// A link to a znode.
 pub(super) struct Link {
@@ -46,26 +47,21 @@ async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
         has_children,
     };
 
-    let listed = context
-        .reader()
-        .read(Query::Level(parent.clone(), String::new()))
-        .await;
+    let listed = read(context, Query::Siblings(path.clone())).await;
     let (siblings, total) = match listed.as_deref() {
         Ok(Answer::Level(level)) => (&level.children[..], level.total),
         // If the parent cannot be listed, show the znode alone.
         _ => (&[][..], 1),
     };
 
-    let place = siblings.partition_point(|it| it.name.as_str() < path.name());
-    let links = |from: usize, count: usize| -> Vec<Link> {
-        let others = siblings.iter().skip(from).filter(|it| it.name != path.name());
-        others
-            .take(count)
-            .map(|it| link(&it.name, it.children > 0))
-            .collect()
+    let links = |side: Ordering| -> Vec<Link> {
+        let own = siblings
+            .iter()
+            .filter(|it| it.name.as_str().cmp(path.name()) == side);
+        own.map(|it| link(&it.name, it.children > 0)).collect()
     };
-    let before = links(place.saturating_sub(SIBLINGS_MAX), place.min(SIBLINGS_MAX));
-    let after = links(place, SIBLINGS_MAX);
+    let before = links(Ordering::Less);
+    let after = links(Ordering::Greater);
 
     Level {
         more: (

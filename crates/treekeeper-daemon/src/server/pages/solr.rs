@@ -5,7 +5,7 @@ use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, Reload};
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed};
 
-use super::review::read_optional;
+use super::reads::read_optional;
 use super::{BAD, GOOD, ROWS_MAX, WAIT};
 use crate::server::RequestContext;
 use crate::server::form::address;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use treekeeper_app::service::Answer;
 use treekeeper_core::promotion::VerdictState;
-use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, KnownDeployment};
+use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, IncludedCommit, KnownDeployment};
 use treekeeper_core::status::{Cause, ClusterStatus};
 use treekeeper_model::Revision;
 use treekeeper_model::history::Kind;
 
 use super::commit::Commit;
-use super::review::OPTIONAL_READ_MAX;
+use super::reads::OPTIONAL_READ_MAX;
 use super::{BAD, GOOD, PLAIN, WAIT};
 use crate::server::RequestContext;
 use crate::server::form::address;
@@ -33,6 +33,11 @@ pub(super) struct Timeline {
 pub(super) struct Row {
     pub(super) number: u64,
     pub(super) commit: Commit,
+    /// The words before the commit's name, if the deployment has other commits too.
+    pub(super) range: Option<String>,
+    /// The commits that the deployment brought or undid, and the number of those that are not listed.
+    pub(super) included: Vec<Included>,
+    pub(super) unlisted: usize,
     pub(super) at: String,
     pub(super) by: String,
     pub(super) kind: String,
@@ -49,8 +54,17 @@ pub(super) struct Row {
     pub(super) is_deployed: bool,
     pub(super) is_rollback: bool,
     pub(super) is_automatic: bool,
+    /// Whether the commit was deployed without the gates of the cluster's stage.
+    pub(super) has_skipped_gates: bool,
     /// The recorded verdict and its color.
     pub(super) verdict: Option<(&'static str, &'static str)>,
+}
+
+/// One of a deployment's commits.
+pub(super) struct Included {
+    /// `None` for the znodes that no listed commit accounts for.
+    pub(super) commit: Option<Commit>,
+    pub(super) znodes: Option<String>,
 }
 
 impl Timeline {
@@ -141,8 +155,23 @@ impl Row {
         deployed: Option<&str>,
     ) -> Row {
         let commit = Commit::new(&known.commit, commits);
+        let ledger = status.reading().and_then(|reading| reading.ledger());
+        let id = Revision::parse(&known.commit);
+        let has_skipped_gates = ledger
+            .zip(id)
+            .is_some_and(|(ledger, id)| ledger.has_skipped_gates(&id));
+        let included = |included: &IncludedCommit| Included {
+            commit: included
+                .commit
+                .as_ref()
+                .map(|id| Commit::new(id.as_str(), commits)),
+            znodes: included.znodes_text(),
+        };
         Row {
             number: known.number,
+            range: known.range_words(commits),
+            included: known.included.iter().map(included).collect(),
+            unlisted: known.unlisted_commits(),
             at: known.at.clone(),
             by: known.by.clone(),
             kind: known.kind_text(),
@@ -157,7 +186,7 @@ impl Row {
             changes: known.counts().in_words(["created", "changed", "deleted"]),
             took: known.took(),
             // A commit that has failed or was rejected in this cluster gets no rollback link.
-            back: if status.can_return_to(&known.commit) {
+            back: if !known.failed && status.can_return_to(&known.commit) {
                 address("/orders/rollback", &[("target", &commit.id)])
             } else {
                 String::new()
@@ -165,6 +194,7 @@ impl Row {
             is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
             is_rollback: known.kind == Kind::Rollback,
             is_automatic: known.is_automatic,
+            has_skipped_gates: known.is_deployment() && known.kind != Kind::Rollback && has_skipped_gates,
             verdict: None,
             converge_ms: known.converge_ms,
             commit,
@@ -173,7 +203,10 @@ impl Row {
 }
 
 /// Returns the verdict on a deployment's commit and its color, if one is recorded. Any failure outweighs a pass.
-fn verdict(deployment: &KnownDeployment, status: &ClusterStatus) -> Option<(&'static str, &'static str)> {
+pub(super) fn verdict(
+    deployment: &KnownDeployment,
+    status: &ClusterStatus,
+) -> Option<(&'static str, &'static str)> {
     let live_failure = status
         .failed_tree()
         .filter(|failed| failed.commit.as_str() == deployment.commit);

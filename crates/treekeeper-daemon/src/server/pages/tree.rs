@@ -10,17 +10,19 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord};
-use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
+use treekeeper_core::report::blame::{
+    BlameReport, ChangeReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord,
+};
+use treekeeper_core::report::znode::{ChildReport, LevelReport};
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::plan::text_view::{NumberedLine, Row, side_by_side};
 
 use super::code::{self, LINES_MAX, Line, untabbed};
-use super::review::read_optional;
+use super::reads::{read, read_optional};
 use super::side_tree::{self, Level};
-use super::{Frame, show};
+use super::{Frame, search, show};
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
@@ -98,6 +100,8 @@ struct Pair {
     live: String,
     /// File and line.
     place: String,
+    /// The last change of the property's line, if it has one.
+    last_change: Option<ChangeReport>,
     is_same: bool,
 }
 
@@ -108,7 +112,7 @@ pub(crate) async fn tree(
     Query(params): Query<TreeParams>,
 ) -> Response {
     if !params.text.trim().is_empty() {
-        return search(&context, &caller, params.text.trim()).await;
+        return search::page(&context, &caller, params.text.trim()).await;
     }
 
     let path = match live_path(if params.path.is_empty() { "/" } else { &params.path }) {
@@ -118,9 +122,8 @@ pub(crate) async fn tree(
     let mut tabs = TABS.into_iter().map(|(tab, _)| tab);
     let tab = tabs.find(|tab| *tab == params.tab).unwrap_or(TABS[0].0);
 
-    let reader = context.reader();
-    let level = reader.read(ClusterQuery::Level(path.clone(), params.after.clone()));
-    let (level, znode) = tokio::join!(level, reader.read(ClusterQuery::Znode(path.clone())));
+    let level = read(&context, ClusterQuery::Level(path.clone(), params.after.clone()));
+    let (level, znode) = tokio::join!(level, read(&context, ClusterQuery::Znode(path.clone())));
     let (level, znode) = match (level.as_deref(), znode.as_deref()) {
         (Ok(Answer::Level(level)), Ok(Answer::Znode(znode))) => (level, znode),
         (Err(problem), _) | (_, Err(problem)) => return answer::problem(problem),
@@ -131,25 +134,25 @@ pub(crate) async fn tree(
         "files" => Some(files(&context, &path).await),
         _ => None,
     };
-    let frame = Frame::new(&context, &caller, "/tree", printable(path.as_str()));
+    let levels = side_tree::levels(&context, &path).await;
+    // The data tab also shows the children's values, unless reading them fails or takes long.
+    let mut values = None;
+    if tab == "data" && !level.children.is_empty() {
+        let paths = level.children.iter().map(|child| path.join(&child.name));
+        values = read_optional(&context, ClusterQuery::Values(paths.collect())).await;
+    }
+
+    let mut frame = Frame::new(&context, &caller, "/tree", printable(path.as_str()));
+    // No watch reports a change of an ACL, or one outside the managed tree.
+    if !znode.is_managed || tab == "acl" {
+        frame.poll();
+    }
     let drifted = context.handle.snapshot().drifted;
     let mut page = page(frame, &path, tab, level, znode, &drifted, files);
-    page.levels = side_tree::levels(&context, &path).await;
-
-    // The data tab also shows the children's values, unless reading them fails or takes long.
-    if tab == "data" && !level.children.is_empty() {
-        let paths = level
-            .children
-            .iter()
-            .map(|child| path.join(&child.name))
-            .collect();
-        if let Some(Answer::Values(values)) = read_optional(&context, ClusterQuery::Values(paths))
-            .await
-            .as_deref()
-        {
-            for (child, value) in page.children.iter_mut().zip(values) {
-                child.value = Some(value.clone());
-            }
+    page.levels = levels;
+    if let Some(Answer::Values(values)) = values.as_deref() {
+        for (child, value) in page.children.iter_mut().zip(values) {
+            child.value = Some(value.clone());
         }
     }
     show(StatusCode::OK, &page)
@@ -197,9 +200,9 @@ fn page(
             znode.ownership.share(path),
         ),
         znode: znode.clone(),
-        code: text_of(path, znode).map(|lines| {
+        code: znode.text.as_ref().map(|lines| {
             (
-                code::highlighted(path.name(), &lines),
+                code::highlighted(path.name(), lines),
                 lines.len().saturating_sub(LINES_MAX),
             )
         }),
@@ -217,21 +220,6 @@ fn page(
             .map(|_| address("/tree", &parameters))
             .unwrap_or_default(),
     }
-}
-
-/// Returns the data of a znode as lines, if they are text or a JSON file.
-fn text_of(path: &ZnodePath, znode: &ZnodeDetails) -> Option<Vec<NumberedLine>> {
-    znode.text.clone().or_else(|| {
-        if !path.name().ends_with(".json") || znode.lines.is_empty() {
-            return None;
-        }
-        let value: serde_json::Value = serde_json::from_str(&znode.properties).ok()?;
-        value.get("string_value").is_none().then(|| {
-            (1..)
-                .zip(format!("{value:#}").lines().map(str::to_owned))
-                .collect()
-        })
-    })
 }
 
 /// Returns the badges of a znode: its owner, and whether it is ephemeral, protected or drifted.
@@ -307,12 +295,10 @@ async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
         text: Vec::new(),
     };
 
-    let query = ClusterQuery::Blame {
-        path: path.clone(),
-        key: None,
-        revision: None,
-    };
-    match context.reader().read(query).await.as_deref() {
+    match read(context, ClusterQuery::Definition(path.clone()))
+        .await
+        .as_deref()
+    {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
@@ -350,6 +336,7 @@ fn defined(found: &DefinedReport) -> Files {
             desired: property.text.clone(),
             live: text.clone().unwrap_or_default(),
             place: place(&property.place),
+            last_change: property.last_change.clone(),
         }
     });
 
@@ -406,37 +393,4 @@ fn defined(found: &DefinedReport) -> Files {
         },
         text,
     }
-}
-
-/// The page of search results.
-#[derive(Template)]
-#[template(path = "search.html")]
-struct SearchPage<'a> {
-    frame: Frame,
-    report: &'a SearchReport,
-    hits: Vec<(String, String, String)>,
-}
-
-async fn search(context: &RequestContext, caller: &Caller, text: &str) -> Response {
-    let answer = match context.reader().read(ClusterQuery::Search(text.to_owned())).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
-    let Answer::Search(report) = &*answer else {
-        unreachable!("hits answer a search");
-    };
-    let hit = |hit: &treekeeper_core::report::znode::Hit| {
-        let property = hit.property.clone().unwrap_or_default();
-        (
-            hit.path.clone(),
-            address("/tree", &[("path", &hit.path)]),
-            property,
-        )
-    };
-    let page = SearchPage {
-        frame: Frame::new(context, caller, "/tree", "Search"),
-        report,
-        hits: report.hits.iter().map(hit).collect(),
-    };
-    show(StatusCode::OK, &page)
 }

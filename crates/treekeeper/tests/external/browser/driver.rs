@@ -227,6 +227,14 @@ impl Browser {
         self.turn_to(made["handle"].as_str().expect("a tab"));
     }
 
+    /// Opens another window, which stays visible unlike a tab, turns to it, and returns its name.
+    pub fn new_window(&self) -> String {
+        let made = self.post("/window/new", &json!({ "type": "window" }));
+        let name = made["handle"].as_str().expect("a window");
+        self.turn_to(name);
+        name.to_owned()
+    }
+
     pub fn tabs(&self) -> Vec<String> {
         let tabs = self.get("/window/handles");
         let tabs = tabs.as_array().expect("a list");

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::driver::{Browser, Setup, wait};
-use super::site::Site;
+use super::site::{Site, TREE};
 
 /// Tabs that hold the lock under which one of them listens, and those that wait for it.
 const LISTENERS: &str = "return navigator.locks.query().then((it) => [it.held.length, it.pending.length])";
@@ -60,4 +60,53 @@ fn revoking_a_token_closes_the_event_stream() {
     wait("the end", || browser.run(LISTENERS) == json!([0, 0]));
     browser.press("Sign in");
     wait("the form", || browser.address() == site.url("/login"));
+}
+
+#[test]
+fn open_pages_follow_a_second_hand_edit_and_keep_their_input() {
+    let mut site = Site::new(&[]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "viewer");
+    let windows = ["/drift", "/tree?path=/shop/database"].map(|page| {
+        let window = browser.new_window();
+        browser.open(&site.url(page));
+        window
+    });
+    browser.fill("#text", "half a wo");
+
+    for pool in [4711, 4712] {
+        site.session
+            .set("/shop/database", format!("{{\"pool\":{pool}}}").as_bytes());
+        for window in &windows {
+            browser.turn_to(window);
+            wait("the edit", || {
+                browser.text().contains(&pool.to_string()) && browser.texts("#state.wait") == ["drifted"]
+            });
+        }
+    }
+    assert_eq!(browser.run("return document.activeElement.value"), "half a wo");
+}
+
+#[test]
+fn form_keeps_its_preview_and_says_that_it_is_out_of_date() {
+    let mut site = Site::new(&["--sync", "manual"]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "admin");
+    let commit = |workers: usize| {
+        site.repository
+            .commit(&[("shop.zk", &TREE.replace("= 2", &format!("= {workers}")))])
+    };
+    commit(4711);
+    browser.open(&site.url("/orders/sync"));
+    let binding = "return document.querySelector('[name^=shown]').value";
+    let shown = browser.run(binding);
+
+    commit(4712);
+    wait("the message", || {
+        browser.text().contains("This preview is out of date")
+    });
+    assert!(browser.text().contains("4711") && !browser.text().contains("4712"));
+    assert_eq!(browser.run(binding), shown);
+    browser.press("Show the new preview");
+    wait("the new preview", || browser.text().contains("4712"));
 }

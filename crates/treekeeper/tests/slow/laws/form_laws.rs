@@ -2,16 +2,14 @@
 //! It lifts only the holds that it showed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::forms::{User, between};
+use crate::support::link::{Link, LinkState};
 
 const STAGES: &str =
     "on_drift = 'overwrite'\n[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n";
@@ -19,7 +17,7 @@ const PAUSE: &str = "pause --sync --until 1h";
 
 /// Each form, and the commands that prepare for it. OLD is the commit before the deployed one, and NEW the next one,
 /// which `push` creates. `-` stands for the options of the form's scope.
-const CASES: [(&str, &str); 27] = [
+const CASES: [(&str, &str); 32] = [
     ("/orders/sync", "PAUSE -; push"),
     ("/orders/stop", "PAUSE -"),
     ("/orders/resume", "stop -; push"),
@@ -35,6 +33,14 @@ const CASES: [(&str, &str); 27] = [
     ("/orders/drain?host=web", "PAUSE -; push"),
     ("/orders/remove-host?host=web", "PAUSE -; push"),
     ("/orders/abort", "PAUSE -"),
+    ("/fleet/sync?stage=prod", "PAUSE -; push; approve"),
+    ("/fleet/heal?stage=prod", "PAUSE -; drift"),
+    ("/fleet/drain?stage=prod&host=web", "PAUSE -; push"),
+    ("/fleet/remove-host?host=web", "PAUSE -; push"),
+    (
+        "/fleet/rollback?stage=prod&only=prod-1,prod-2&commit=OLD",
+        "PAUSE -",
+    ),
     ("/fleet/stop?stage=prod", "PAUSE -"),
     ("/fleet/stop", "PAUSE -"),
     (
@@ -87,8 +93,7 @@ struct Fleet {
     user: User,
     commits: Vec<String>,
     scope: Vec<&'static str>,
-    relay: Relay,
-    is_down: Arc<AtomicBool>,
+    link: Link,
     _daemon: Foreground,
 }
 
@@ -101,17 +106,9 @@ impl Fleet {
         let mut fixture = Fixture::builder()
             .clusters(&["dev-1", "prod-1", "prod-2"])
             .build();
-        let is_down = Arc::new(AtomicBool::new(false));
         let connect = &mut fixture.clusters.get_mut(scope[0]).unwrap().connect;
-        let down = Arc::clone(&is_down);
-        let relay = Relay::start(connect, move |pair| {
-            if down.load(Ordering::SeqCst) {
-                pair.close()
-            } else {
-                pair.carry(|frame| frame.bytes().to_vec(), |frame| frame.bytes().to_vec())
-            }
-        });
-        *connect = relay.connect(connect);
+        let link = Link::to(connect);
+        *connect = link.connect(connect);
         fixture.configure_clusters(STAGES);
 
         let first = fixture.commit_tree(&tree(0));
@@ -122,8 +119,7 @@ impl Fleet {
             user: User { address, token },
             commits: vec![first],
             scope,
-            relay,
-            is_down,
+            link,
             _daemon: daemon,
         };
         for number in 0..3 {
@@ -201,10 +197,7 @@ impl Fleet {
                 .session
                 .create("/app/by-hand", b"{}"),
             Event::Stop => self.run(&format!("stop --reason unseen --cluster {cluster}")),
-            Event::Outage => {
-                self.is_down.store(true, Ordering::SeqCst);
-                self.relay.cut();
-            }
+            Event::Outage => self.link.set(LinkState::Cut),
         }
     }
 

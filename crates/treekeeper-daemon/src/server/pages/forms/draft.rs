@@ -9,6 +9,7 @@ use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_commit_id, commit_named, idle_promotion, ruling, stage_named,
 };
 use treekeeper_core::promotion::{CommitRequest, Facts};
+use treekeeper_model::{NAMED_MAX, listed};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{Action, ActionRequest};
 
@@ -68,9 +69,14 @@ impl Draft {
             fields: fields(encoded),
         };
         draft.scope = draft.named_scope()?;
+        if draft.clusters().is_empty() {
+            return Err(Problem::usage("no cluster has any of these names"));
+        }
 
         if let Some(action) = form.on_commit()
             && draft.scope != Scope::Cluster
+            // Without stages, each cluster retries by itself.
+            && (form != Form::Retry || !draft.facts.stages.is_empty())
         {
             if draft.scope == Scope::All && matches!(form, Form::Approve | Form::Promote) {
                 return Err(Problem::usage("`stage` and `commit` are required"));
@@ -107,7 +113,7 @@ impl Draft {
 
     /// Returns the scopes that the caller can choose from; only the fleet's stop has a choice.
     pub(super) fn scopes(&self) -> Vec<Scope> {
-        if (self.form, self.place) != (Form::Stop, Place::Fleet) {
+        if (self.form, self.place) != (Form::Stop, Place::Fleet) || self.is_partial() {
             return Vec::new();
         }
         let stages = [None].into_iter().chain(self.facts.shown_stages().map(Some));
@@ -186,8 +192,8 @@ impl Draft {
             match (&stages, self.scope) {
                 (Some(stages), _) => stage.is_some_and(|stage| stages.contains(&stage)),
                 (None, Scope::Cluster) => cluster.name == self.context.cluster.name,
-                (None, Scope::Stage(named)) => stage == Some(named),
-                (None, Scope::All) => true,
+                (None, Scope::Stage(named)) => stage == Some(named) && self.is_selected(&cluster.name),
+                (None, Scope::All) => self.is_selected(&cluster.name),
             }
         };
         self.context
@@ -197,6 +203,34 @@ impl Draft {
             .filter(is_in_scope)
             .cloned()
             .collect()
+    }
+
+    /// Returns whether the form is for some clusters of its scope, such as those of a row of the pipeline.
+    pub(super) fn is_partial(&self) -> bool {
+        let has_list = !self.field("only").is_empty() || !self.field("except").is_empty();
+        has_list && self.scope != Scope::Cluster && self.on_commit.is_none()
+    }
+
+    fn is_selected(&self, cluster: &str) -> bool {
+        let lists = |name: &str| self.field(name).split(',').any(|it| it == cluster);
+        (self.field("only").is_empty() || lists("only")) && !lists("except")
+    }
+
+    /// Returns the clusters of the scope in words; `None` if the header or a field of the form names them.
+    pub(super) fn subject(&self) -> Option<String> {
+        match self.scope {
+            _ if self.is_partial() => {
+                let clusters = self.clusters();
+                Some(listed(
+                    &Vec::from_iter(clusters.iter().map(|it| &it.name[..])),
+                    NAMED_MAX,
+                ))
+            }
+            _ if !self.scopes().is_empty() => None,
+            Scope::Cluster => None,
+            Scope::Stage(_) => Some(format!("stage {}", self.stage_name()?)),
+            Scope::All => Some("all clusters".to_owned()),
+        }
     }
 
     /// Returns the request without the options that a preview adds. It is parsed as a body of the API is.
@@ -295,7 +329,7 @@ impl Draft {
         let Action::Rollback(rollback) = action else {
             return Ok(());
         };
-        if self.scope == Scope::Cluster {
+        if self.scope == Scope::Cluster || self.is_partial() {
             return Ok(());
         }
 

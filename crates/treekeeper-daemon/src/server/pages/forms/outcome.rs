@@ -132,6 +132,15 @@ fn row(context: &RequestContext, name: &str, entry: &AuditEntry) -> Row {
             },
         );
     }
+    if entry.action == ActionKind::Resume.name() && tone == BAD && !context.is_chosen {
+        let facts = context.fleet.facts();
+        text = text.words(
+            match facts.member(name).and_then(|member| facts.stop_due(member)) {
+                Some(_) => " Other clusters still store a stop for it.",
+                None => " No other cluster stores a stop for it any more.",
+            },
+        );
+    }
     if entry.state == ActionState::Unknown {
         let status = CommandLine::new("status").with_all(
             (!context.is_chosen)

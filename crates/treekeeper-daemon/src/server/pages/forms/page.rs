@@ -8,15 +8,16 @@ use axum::Extension;
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
+use sha2::{Digest, Sha256};
 use treekeeper_app::Problem;
 use treekeeper_app::promotion::grant::warnings;
 use treekeeper_app::service::{Answer, new_action_id};
-use treekeeper_model::{CommandLine, Phrase, Revision, phrase, shell_word};
-use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_model::{CommandLine, Phrase, Revision, hex, phrase, shell_word};
+use treekeeper_sync::action::{Action, ActionKind, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
 
 use super::draft::{ALL, Draft, Scope};
-use crate::server::form::INPUTS;
+use crate::server::form::{INPUTS, address};
 use crate::server::gate::Caller;
 use crate::server::pages::changes::ChangeRange;
 use crate::server::pages::commit::{self, Commit};
@@ -25,7 +26,7 @@ use crate::server::pages::offers::Offers;
 use crate::server::pages::pipeline::Pipeline;
 use crate::server::pages::plan::Outline;
 use crate::server::pages::steps::sync_title;
-use crate::server::pages::{Frame, sentences, show};
+use crate::server::pages::{Frame, Renewal, sentences, show};
 use crate::server::{RequestContext, answer};
 use crate::supervisor::preview::{Effect, Preview, consequences};
 
@@ -110,8 +111,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     let permitted = draft.permits(action.map_or(form.kind().role(), Action::role));
     let by_stages = action.map_or(Ok(()), |action| draft.check_stages(action));
     let is_refused = by_stages.is_err();
-    let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
-    let frame = Frame::new(context, caller, part, title);
+    let frame = frame(draft, previews, title);
 
     let commits = Vec::from_iter(previews.iter().map(Preview::commit));
     let admitted = admitted(draft);
@@ -171,6 +171,24 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     )
 }
 
+/// Returns the frame of a form, whose content is never replaced.
+fn frame(draft: &Draft, previews: &[Preview], title: &str) -> Frame {
+    let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
+    let mut frame = Frame::new(&draft.context, &draft.caller, part, title);
+    let bindings = String::from_iter(previews.iter().map(|preview| preview.binding().1));
+    frame.renewal = Renewal::Kept {
+        source: address(&draft.address(), &INPUTS.map(|name| (name, draft.field(name)))),
+        shown: if bindings.is_empty() {
+            bindings
+        } else {
+            hex(&Sha256::digest(bindings))
+        },
+    };
+    // A preview fetches by itself, and has its own warning.
+    frame.git_failure.take_if(|_| draft.on_commit.is_none());
+    frame
+}
+
 fn message(problem: &Problem) -> Phrase {
     Phrase::from(problem.message().to_owned()).without_ending(&['.'])
 }
@@ -201,6 +219,7 @@ fn groups(
                 parameters: &parameters,
                 root: draft.field("root"),
                 from: draft.field("from").parse().unwrap_or_default(),
+                full: draft.field("full"),
             };
             outline = Some(Outline::of(plan, places, range).in_form(plan, &preview.blockers));
         }
@@ -236,7 +255,7 @@ fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
         _ if draft.form == Form::Sync => {}
         _ => fields.push(("commit", draft.field("commit").to_owned())),
     }
-    fields.push(("prune_roots", draft.field("prune_roots").to_owned()));
+    fields.extend(["prune_roots", "only", "except"].map(|name| (name, draft.field(name).to_owned())));
     if draft.form == Form::Unpause {
         fields.extend([
             ("what", draft.paused().to_owned()),
@@ -321,6 +340,12 @@ fn choice(draft: &Draft, scope: Scope) -> (String, String) {
 
 /// Returns the equivalent command, or else the request to the API.
 fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&SyncCommand]) -> String {
+    // No single command runs these.
+    let is_for_one = !ActionKind::FLEET_ACTIONS.contains(&draft.form.kind()) && draft.on_commit.is_none();
+    if draft.is_partial() || (is_for_one && draft.scope != Scope::Cluster) {
+        return String::new();
+    }
+
     let mut commands = commands.iter().copied().cloned();
     let accepted = commands.next().map(|mut first| {
         first.overrides = commands.fold(first.overrides, |all, next| all.union(&next.overrides));

@@ -169,7 +169,10 @@ async fn run(draft: &Draft, id: &str, request: ActionRequest, previews: &[Previe
     for cluster in &clusters {
         let preview = previews.iter().find(|it| it.cluster.name == cluster.name);
         match preview.map_or_else(|| Ok(request.clone()), |preview| preview.bound(&request)) {
-            Ok(own) => drop(requests.insert(cluster.name.clone(), own)),
+            Ok(own) if draft.scope == Scope::Cluster || draft.is_partial() => {
+                drop(requests.insert(cluster.name.clone(), own))
+            }
+            Ok(own) => drop(requests.insert(cluster.name.clone(), own.of_stage())),
             Err(problem) => cluster.handle.note_unconfirmed(&ended(&problem)),
         }
     }

@@ -69,7 +69,7 @@ fn card_has_one_row_for_clusters_with_the_same_state_cause_and_step() {
     No &#60;b>workers&#60;/b> TIME
     prod-2 failed
     The health check exited with 1 (no workers)
-    Next: roll back to "Eight workers", which pins the cluster until you unpin it
+    Next: roll back to "Eight workers", which pins the cluster until you unpin it. This requires the admin role.
     prod-1, prod-3 waiting
     has "Eight workers"
     "No &#60;b>workers&#60;/b>" will not be deployed: the commit failed in prod-2
@@ -124,7 +124,7 @@ fn only_a_failed_stopped_or_unreadable_cluster_is_red() {
     fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'");
     let (_daemon, address) = fixture.serve(&PASSIVE);
     let shows = |tone: &str, state: &str| {
-        let badge = format!("class=\"tag {tone}\" data-live=\"status\">{state}<");
+        let badge = format!("class=\"tag {tone}\">{state}<");
         page_with(&address, "/clusters/prod-1/", &badge);
         page_with(
             &address,
@@ -271,7 +271,7 @@ fn recovered_cluster_and_held_commit_are_amber() {
     let mut overview = String::new();
     wait("the recovery with an amber badge", || {
         overview = page_with(&address, "/clusters/prod-1/", "the service has recovered");
-        overview.contains("class=\"tag wait\" data-live=\"status\">failed<")
+        overview.contains("class=\"tag wait\">failed<")
     });
     assert!(!overview.contains("class=\"now bad\""), "{overview}");
     assert!(overview.contains("Automatic rollback to <b>Eight"), "{overview}");

@@ -6,6 +6,7 @@ mod dashboard_screens;
 mod dead_daemon;
 mod forms;
 pub(super) mod notifications;
+mod page_facts;
 mod pauses;
 pub(super) mod provider;
 pub(super) mod receiver;

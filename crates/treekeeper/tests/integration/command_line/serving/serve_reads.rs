@@ -75,7 +75,7 @@ fn api_responses_match_cli_json_output() {
     }
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
     let daemon = fixture.serve(&["--poll", RARELY, "--sync", "manual"]);
-    wait("the look", || state(&daemon.1)["state"] == "pending");
+    wait("the look", || state(&daemon.1).to_string().contains(&commit));
     let mut plan = read(&daemon.1, "plan", "plan");
     let printed = fixture
         .treekeeper
@@ -185,7 +185,7 @@ fn tree_page_shows_file_lines_and_a_drift_diff() {
     let [data, sides] =
         ["data", "files"].map(|tab| get(&address, &format!("/tree?path=/files/a.properties&tab={tab}")).1);
     assert!(
-        data.contains(r#"<li value="2"><span class="key">password=</span>"#),
+        data.contains(r#"<li id="line-2" value="2"><span class="key">password=</span>"#),
         "{data}"
     );
     assert!(

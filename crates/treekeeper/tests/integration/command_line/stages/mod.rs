@@ -9,4 +9,5 @@ pub(super) mod force_pushes;
 mod limited_tokens;
 mod missed_stops;
 mod next_steps;
+mod pipeline_rows;
 pub(super) mod staged;

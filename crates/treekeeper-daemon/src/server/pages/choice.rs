@@ -1,0 +1,38 @@
+//! The choice of a cluster, in place of a page about one cluster if the address names none.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::Response;
+
+use super::{Frame, show};
+use crate::server::RequestContext;
+use crate::server::gate::Caller;
+
+#[derive(Template)]
+#[template(path = "choice.html")]
+struct ChoicePage<'a> {
+    frame: Frame,
+    context: &'a RequestContext,
+}
+
+/// Runs the route of a cluster's page, or lists that page of each cluster.
+pub(crate) async fn unless_chosen(
+    Extension(context): Extension<Arc<RequestContext>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if context.is_chosen {
+        return next.run(request).await;
+    }
+    let page = ChoicePage {
+        frame: Frame::new(&context, &caller, "/fleet", "Choose a cluster"),
+        context: &context,
+    };
+    show(StatusCode::OK, &page)
+}

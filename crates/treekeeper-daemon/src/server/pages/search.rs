@@ -1,0 +1,39 @@
+//! The page of search results.
+
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::Response;
+use treekeeper_app::service::{Answer, Query};
+use treekeeper_core::report::znode::SearchReport;
+
+use super::reads::read;
+use super::{Frame, show};
+use crate::server::form::address;
+use crate::server::gate::Caller;
+use crate::server::{RequestContext, answer};
+
+#[derive(Template)]
+#[template(path = "search.html")]
+struct SearchPage<'a> {
+    frame: Frame,
+    report: &'a SearchReport,
+}
+
+/// Returns the managed znodes that contain a text.
+pub(super) async fn page(context: &RequestContext, caller: &Caller, text: &str) -> Response {
+    let answer = match read(context, Query::Search(text.to_owned())).await {
+        Ok(answer) => answer,
+        Err(problem) => return answer::problem(&problem),
+    };
+    let Answer::Search(report) = &*answer else {
+        unreachable!("hits answer a search");
+    };
+    let frame = Frame::new(context, caller, "/tree", "Search");
+    show(StatusCode::OK, &SearchPage { frame, report })
+}
+
+impl SearchPage<'_> {
+    fn page_of(&self, path: &str) -> String {
+        address("/tree", &[("path", path)])
+    }
+}

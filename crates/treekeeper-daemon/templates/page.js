@@ -1,0 +1,60 @@
+// Shows times as ages, copies commands, and lets the command of a form follow its fields. Every page works without it.
+"use strict";
+(() => {
+  // The server's clock may be ahead of the browser's.
+  const SKEW_SECONDS = 5;
+  const AGES_MS = 15000;
+
+  function span(seconds) {
+    if (seconds < 90) return `${Math.floor(seconds)} s`;
+    if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
+    if (seconds < 129600) return `${Math.round(seconds / 3600)} h`;
+    return `${Math.round(seconds / 86400)} days`;
+  }
+
+  function age(time) {
+    const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
+    if (Number.isNaN(seconds)) return null;
+    if (time.classList.contains("end")) return seconds < 0 ? `for another ${span(-seconds)}` : `until ${span(seconds)} ago`;
+    return seconds < -SKEW_SECONDS ? `in ${span(-seconds)}` : `${span(Math.max(seconds, 0))} ago`;
+  }
+
+  function showAges() {
+    for (const time of document.querySelectorAll("time")) {
+      time.title ||= time.textContent;
+      time.textContent = age(time) ?? time.title;
+    }
+  }
+
+  function decorate() {
+    showAges();
+    for (const command of document.querySelectorAll(".command:not(:has(button))")) {
+      const button = document.createElement("button");
+      button.type = "button";
+      button.className = "plain";
+      button.textContent = "Copy";
+      button.addEventListener("click", async () => {
+        await navigator.clipboard.writeText(command.querySelector("code").textContent);
+        button.textContent = "Copied";
+      });
+      command.append(" ", button);
+    }
+  }
+
+  let requested = null;
+  async function updateCommand({ target }) {
+    const command = document.getElementById("command");
+    if (!command || !target.matches(".order :is(select, #path, #host)")) return;
+    command.textContent = "";
+    const address = `${target.form.action}?${new URLSearchParams(new FormData(target.form))}`;
+    requested = address;
+    const page = new DOMParser().parseFromString(await (await fetch(address)).text(), "text/html");
+    if (address === requested) command.textContent = page.getElementById("command")?.textContent;
+  }
+
+  // This waits for live.js, which must first see the page as the server has sent it.
+  document.addEventListener("DOMContentLoaded", decorate);
+  document.addEventListener("renewed", decorate);
+  document.addEventListener("change", updateCommand);
+  setInterval(showAges, AGES_MS);
+})();

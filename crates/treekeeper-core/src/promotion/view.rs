@@ -8,6 +8,7 @@ use treekeeper_model::{Phrase, Revision};
 
 use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};
+use super::ledger::Verdict;
 use super::records::Rejection;
 use super::wait::Wait;
 
@@ -77,14 +78,11 @@ impl StageView<'_> {
         let mut stage_target = None;
         if let Some((commit, _)) = member.current().and_then(warned) {
             stage_target = self.judge.facts.stage_target(self.index, &commit).cloned();
-            suspects.extend(
-                member
-                    .health
-                    .ledger
-                    .verdicts
-                    .iter()
-                    .filter_map(|verdict| warned(&verdict.commit)),
-            );
+            // A commit that has failed in any stage is no way back either.
+            for Verdict { commit, .. } in &member.health.ledger.verdicts {
+                let failure = || Some((commit.clone(), self.judge.facts.failure_warning(commit)?.into()));
+                suspects.extend(warned(commit).or_else(failure));
+            }
         }
         ClusterDecision {
             next: self.decision.targets.get(&member.name).cloned(),

@@ -1,5 +1,7 @@
 //! The rows of the pipeline: their states, and the clusters that their buttons act on.
 
+use std::fs;
+
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
@@ -212,4 +214,24 @@ fn promoted_commit_is_marked_and_each_cluster_has_its_activity() {
             admin.page(address).matches(">skipped gates<").count() == 1
         });
     }
+}
+
+#[test]
+fn commit_that_failed_in_a_later_stage_is_no_way_back() {
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n");
+    let health = fixture.health("0s", "rollback");
+    let text = fs::read_to_string(fixture.treekeeper.home().join("treekeeper.toml")).unwrap();
+    let health = health.replace("[health]", "[clusters.prod-1.health]");
+    fixture.treekeeper.configure(&format!("{text}{health}"));
+    let _daemon = fixture.serve(&["--poll", "1s"]);
+
+    let [good, _, rejected] = [(1, "passed"), (0, "failed"), (2, "passed")].map(|(workers, verdict)| {
+        let commit = fixture.push(workers);
+        fixture.wait_for_verdict("prod-1", &commit, verdict);
+        commit
+    });
+    fixture.run(&format!("reject {rejected} --reason slow")).expect(0);
+    let status = fixture.run("status --cluster dev-1").stdout;
+    assert!(status.contains(&format!("rollback {good:.12}")), "{status}");
 }

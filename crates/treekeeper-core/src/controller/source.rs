@@ -1,9 +1,11 @@
 //! The git source of a fleet, which fetches one branch for all clusters that follow it.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::{Revision, whole_seconds};
+use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::promoter::Promoter;
@@ -13,6 +15,8 @@ use crate::promotion::Branch;
 
 /// The shortest time between two fetches, so that a burst of webhooks is coalesced.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);
+/// The time after which the status reports a running fetch as failing, since its timeout can take minutes.
+pub(super) const FETCH_OVERDUE: Duration = Duration::from_secs(15);
 
 /// One branch of one repository.
 pub struct Source {
@@ -33,6 +37,14 @@ pub struct Fetched {
     pub failure: Option<(Timestamp, Failure)>,
     /// The number of the last request that a fetch has served.
     pub answered: u64,
+}
+
+/// Returns the failure that the status shows while a fetch is overdue.
+pub(super) fn overdue_fetch() -> Failure {
+    Failure::new(format!(
+        "the fetch has not finished after {} seconds",
+        FETCH_OVERDUE.as_secs()
+    ))
 }
 
 impl Source {
@@ -86,7 +98,17 @@ impl Source {
             let mut next = self.fetched();
             // Requests are numbered, and a fetch serves only those that arrived before it began.
             next.answered = *requests.take();
-            let result = fetch(next.branch.tip().cloned()).await;
+            let overdue = async {
+                runtime.sleep(FETCH_OVERDUE).await;
+                // The first fetch may be a long clone.
+                if next.at.is_some() && next.failure.is_none() {
+                    let since = whole_seconds(runtime.time());
+                    self.fetched
+                        .modify(|fetched| fetched.failure = Some((since, overdue_fetch())));
+                }
+                pending().await
+            };
+            let result = first(fetch(next.branch.tip().cloned()), overdue).await;
             if runtime.is_cancelled(cancel) {
                 return;
             }

@@ -19,6 +19,7 @@ use crate::controller::operate::{Backlog, operate};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
+use crate::controller::source::{FETCH_OVERDUE, overdue_fetch};
 use crate::problem::Problem;
 use crate::report::ending;
 use crate::status::Attempt;
@@ -258,10 +259,11 @@ impl<P: Process> Daemon<P> {
         };
 
         // Only the work ever finishes, and the other futures are dropped with it.
-        let beside = first(
-            self.cancel_on(&aborts, cancel),
-            first(self.beat(), self.publish_fetched(&fetched)),
+        let publishing = first(
+            self.publish_fetched(&fetched),
+            self.publish_overdue(choice, &fetched),
         );
+        let beside = first(self.cancel_on(&aborts, cancel), first(self.beat(), publishing));
         let done = first(logging, first(Box::pin(work(&mut run)), beside)).await;
 
         // The task's last events may still be in the channel.
@@ -300,6 +302,23 @@ impl<P: Process> Daemon<P> {
             }
             fetched.changed().await;
         }
+    }
+
+    /// Publishes that the task's own fetch is overdue, if it is. Never returns.
+    async fn publish_overdue<T>(&self, choice: CommitChoice, fetched: &Signal<Option<Revision>>) -> T {
+        self.runtime.sleep(FETCH_OVERDUE).await;
+        let (known, edition) = self.publisher.known();
+        // The first fetch may be a long clone, and during an outage the task waits for ZooKeeper.
+        let is_overdue = choice == CommitChoice::Newest
+            && fetched.get().is_none()
+            && known.newest.is_some()
+            && known.outage.is_none();
+        if is_overdue && known.git_failure.is_none() {
+            let failure = P::Service::git_failure(self.time(), &overdue_fetch());
+            self.publisher
+                .amend(edition, |known| known.git_failure = Some(failure));
+        }
+        pending().await
     }
 
     async fn pass_on(&self, event: operation::Event) {

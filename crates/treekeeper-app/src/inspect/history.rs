@@ -64,7 +64,10 @@ async fn read(session: &Session) -> Result<(HistoryReport, Vec<HistoryRecord>), 
             }
     };
     for known in report.known_mut() {
-        known.failed = known.is_deployment() && has_failed(&known.commit);
+        let had_failed = ledger
+            .zip(known.at.parse().ok())
+            .is_some_and(|(ledger, at)| ledger.had_failed(&known.commit, at));
+        known.failed = known.is_deployment() && (had_failed || has_failed(&known.commit));
         if let Ok(log) = steps.log.known() {
             known.note_failures(log);
         }

@@ -19,6 +19,8 @@ pub const LEDGER_PATH: &str = "/treekeeper/promotion";
 pub(super) const VERDICTS_MAX: usize = 100;
 
 const APPROVALS_MAX: usize = 20;
+/// The most lifted verdicts that a ledger keeps.
+const LIFTED_MAX: usize = 20;
 
 /// How many admitted commits are remembered: more than one only while syncs race.
 const ADMITTED_MAX: usize = 4;
@@ -49,6 +51,9 @@ pub struct Ledger {
     /// The commits that an operator has retried since the cluster's commit last changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub retried: Vec<Revision>,
+    /// The last verdicts that a retry has lifted, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lifted: Vec<LiftedVerdict>,
     /// The claims on turns of `max_parallel` that the cluster stores as a witness.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub turns: Vec<Turn>,
@@ -58,6 +63,16 @@ pub struct Ledger {
     /// Whether the operation that was started last is a rollback of the whole stage.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_stage_rolling_back: bool,
+}
+
+/// What the history keeps of a verdict that a retry has lifted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LiftedVerdict {
+    commit: Revision,
+    state: VerdictState,
+    /// When the watch began.
+    since: Timestamp,
+    retried_at: Timestamp,
 }
 
 /// The place of a rollback's target among the verdicts, which only git's ancestry can tell.
@@ -367,7 +382,19 @@ impl Ledger {
             .current_verdict()
             .filter(|it| it.state == VerdictState::Failed);
         let unrecovered = self.rechecked().filter(|failed| failed.still_unhealthy.is_some());
-        current.or(unrecovered).or(self.verdicts.last())
+        // The retry of the newest deployment does not make the one before it the newest.
+        let last = self.verdicts.last();
+        let is_outdated = last.is_some_and(|last| self.lifted.iter().any(|it| it.since > last.since));
+        let last = self.current_verdict().filter(|_| is_outdated).or(last);
+        current.or(unrecovered).or(last)
+    }
+
+    /// Returns whether a commit's deployment at this time had failed, before a retry lifted that verdict.
+    pub fn had_failed(&self, commit: &str, deployed_at: Timestamp) -> bool {
+        let mut later = self.lifted.iter().filter(|it| deployed_at < it.retried_at);
+        later
+            .find(|it| it.commit.as_str() == commit)
+            .is_some_and(|it| it.state == VerdictState::Failed)
     }
 
     /// Returns whether a commit was promoted or deployed without the gates of the cluster's stage.
@@ -530,6 +557,13 @@ impl Ledger {
             return;
         };
         let old = self.verdicts.remove(place);
+        self.lifted.push(LiftedVerdict {
+            commit: commit.clone(),
+            state: old.state,
+            since: old.since,
+            retried_at: now,
+        });
+        self.lifted.drain(..self.lifted.len().saturating_sub(LIFTED_MAX));
         if self.current.as_ref() == Some(commit) {
             self.verdicts
                 .insert(place, Verdict::new(old.commit, old.watch.tree, now));

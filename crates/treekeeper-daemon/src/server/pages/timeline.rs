@@ -121,6 +121,8 @@ impl Timeline {
                     row.verdict = verdict(known, status);
                 } else if row.is_deployed {
                     row.verdict = verdict(known, status).filter(|(_, tone)| *tone != GOOD);
+                } else if known.failed && !row.is_rollback {
+                    row.verdict = Some(("failed", BAD));
                 }
             }
             timeline.rows.push(row);
@@ -160,6 +162,7 @@ impl Row {
         let has_skipped_gates = ledger
             .zip(id)
             .is_some_and(|(ledger, id)| ledger.has_skipped_gates(&id));
+        let is_live = status.commit().is_some_and(|live| live.as_str() == known.commit);
         let included = |included: &IncludedCommit| Included {
             commit: included
                 .commit
@@ -185,8 +188,8 @@ impl Row {
                 .collect(),
             changes: known.counts().in_words(["created", "changed", "deleted"]),
             took: known.took(),
-            // A commit that has failed or was rejected in this cluster gets no rollback link.
-            back: if !known.failed && status.can_return_to(&known.commit) {
+            // A commit that is live, has failed or was rejected in this cluster gets no rollback link.
+            back: if !is_live && !known.failed && status.can_return_to(&known.commit) {
                 address("/orders/rollback", &[("target", &commit.id)])
             } else {
                 String::new()

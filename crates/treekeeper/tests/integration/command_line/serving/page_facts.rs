@@ -1,6 +1,7 @@
 //! The pages of one cluster credit the right commit, and agree with each other.
 
 use std::fs;
+use std::process::Command;
 
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
@@ -353,4 +354,65 @@ fn pages_do_not_use_up_the_rate_limit_of_a_stop() {
     }
     assert_eq!(status("GET /orders/stop", ""), 200);
     assert_eq!(status("POST /api/v1/stop", ""), 202);
+}
+
+#[test]
+fn retry_keeps_the_failure_in_the_history_and_revives_no_older_one() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "rollback"));
+    let good = fixture.commit("good", &[("app.zk", "/app\n  workers = 1\n")]);
+    fixture.run("sync").expect(0);
+    let bad = fixture.commit("bad", &[("app.zk", "/app\n  workers = 0\n")]);
+    fixture.run("sync").expect(9);
+    let fix = fixture.commit("fix", &[("app.zk", "/app\n  workers = 2\n")]);
+    fixture.run("sync").expect(0);
+    fixture.run(&format!("rollback {good}")).expect(0);
+
+    fixture.run(&format!("retry {fix}")).expect(0);
+    let status = fixture.run("status").stdout;
+    assert!(status.contains("state     pinned"), "{status}");
+
+    fixture.run(&format!("retry {bad}")).expect(0);
+    let (_daemon, user) = serve(&fixture, RARELY);
+    let history = user.page("/history");
+    assert!(
+        between(&history, "/history/2", "</li>").contains(">failed<"),
+        "{history}"
+    );
+    for commit in [bad, good] {
+        assert!(!history.contains(&format!("target={commit}")), "{history}");
+    }
+}
+
+#[test]
+fn fetch_that_hangs_is_reported_before_its_timeout() {
+    let single = Fixture::synced(&[("app.zk", "/app\n")]);
+    let fleet = Fixture::builder().clusters(&["dev-1", "dev-2"]).build();
+    fleet.configure_clusters("[[stage]]\nname = 'dev'\n");
+    fleet.push(1);
+
+    let served = [&single, &fleet].map(|fixture| {
+        let token = fixture.token("ada --role admin");
+        let (daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+        let user = User { address, token };
+        wait("the first poll", || {
+            let page = user.page("/");
+            page.contains("Up to date") || page.contains("Nothing needs attention")
+        });
+        // Git waits for a writer of this pipe.
+        let pipe = fixture.repository.path().join(".git/packed-refs");
+        assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        (daemon, user, pipe)
+    });
+    for (_, user, _) in &served {
+        wait("the overdue fetch", || {
+            user.page("/").contains("has not finished")
+        });
+    }
+    for (_, user, pipe) in &served {
+        let writer = fs::File::options().write(true).open(pipe).unwrap();
+        fs::remove_file(pipe).unwrap();
+        drop(writer);
+        wait("the next fetch", || !user.page("/").contains("git fetch"));
+    }
 }

@@ -52,13 +52,15 @@
     }
   }
 
-  // Gives an element new children. Those that the server sends again stay, with their input, and so do the focus and
-  // the open details.
+  // Gives an element new children. Those that the server sends again stay, and so does the focus. The input and the
+  // open details also outlast an error page.
+  const touched = new Map();
+  const stateful = (parent) => all("details[id], input[id]", parent);
   const sent = new WeakMap([...header.children, ...main.children].map((part) => [part, part.outerHTML]));
   function merge(parent, fresh) {
     const mark = (element) => element.getAttribute("href") || element.textContent;
     const focused = document.activeElement;
-    const details = all("details[id]", parent);
+    for (const it of stateful(parent)) touched.set(it.id, { open: it.open, value: it.value });
     const old = [...parent.children];
     const parts = [...fresh.children].map((part) => {
       sent.set(part, part.outerHTML);
@@ -67,8 +69,8 @@
     });
     for (const part of old) part.remove();
     parts.forEach((part, place) => parent.children[place] === part || parent.insertBefore(part, parent.children[place]));
-    for (const { id, open } of details) document.getElementById(id)?.toggleAttribute("open", open);
-    if (!focused.isConnected) all("a, button, summary", parent).find((it) => mark(it) === mark(focused))?.focus({ preventScroll: true });
+    for (const it of stateful(parent)) Object.assign(it, touched.get(it.id));
+    if (!focused.isConnected) all("a, button, summary, input", parent).find((it) => mark(it) === mark(focused))?.focus({ preventScroll: true });
   }
 
   function show(page, fresh) {

@@ -129,8 +129,12 @@ impl HostsReport {
             (0, _) => "No host is online".to_owned(),
             (_, None) => format!("{} with no cluster version to deploy", counted(there, "host")),
             (_, Some(version)) if matches!(&version[..], "None" | "False") => {
-                let waiting = counted(there - count(HostState::Unknown), "host");
-                format!("Deploys are on hold: {waiting} waiting")
+                let failed = count(HostState::Failed);
+                let waiting = counted(there - count(HostState::Unknown) - failed, "host");
+                match failed {
+                    0 => format!("Deploys are on hold: {waiting} waiting"),
+                    _ => format!("Deploys are on hold: {} failed", counted(failed, "host")),
+                }
             }
             _ => format!(
                 "{} of {} converged",

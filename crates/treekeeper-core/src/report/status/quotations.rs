@@ -116,6 +116,6 @@ mod tests {
         ), 130), @"the health check exited with 1 (Plugin ... Plugin init failure for [schema.xml] fieldType: Error loading class 'solr.Nothing')");
         insta::assert_snapshot!(excerpt(&format!(
             "reload.sh exited with 1: The reload has failed. See {chain}Caused by: No space left on device"
-        ), 130), @"reload.sh exited with 1: The reload has fai ... No space left on device");
+        ), 130), @"reload.sh exited with 1: The reload has ... No space left on device");
     }
 }

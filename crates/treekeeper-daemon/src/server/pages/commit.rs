@@ -47,10 +47,9 @@ impl Commit {
         if subject.is_empty() {
             return self.short();
         }
-        match subject.char_indices().nth(TITLE_CHARACTERS_MAX) {
-            Some((end, _)) => format!("{}...", &subject[..end]),
-            None => subject.to_owned(),
-        }
+        treekeeper_model::abridged(subject, TITLE_CHARACTERS_MAX, 0)
+            .trim_end()
+            .to_owned()
     }
 
     /// Returns the author's name without the email address.

@@ -223,11 +223,11 @@ fn whitespace_and_line_ending_changes_are_summarized() {
     insta::assert_snapshot!(change(&text, &indented), @r"
     ~ text: only whitespace differs in 401 lines
       - 2    port: 0
-      + 2  \x09port: 0
+      + 2  \tport: 0
       - 4    port: 1
-      + 4  \x09port: 1
+      + 4  \tport: 1
       - 6    port: 2
-      + 6  \x09port: 2
+      + 6  \tport: 2
     ");
     insta::assert_snapshot!(change(&text.replace('\n', "\r\n"), &text), @"~ text: only line endings differ: CRLF -> LF");
     insta::assert_snapshot!(change(&text, &text.replacen('\n', "\r\n", 3)), @"~ text: only line endings differ: LF -> CRLF in 3 of 800 lines");

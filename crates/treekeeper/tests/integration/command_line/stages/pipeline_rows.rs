@@ -218,10 +218,16 @@ fn promoted_commit_is_marked_and_each_cluster_has_its_activity() {
 
 #[test]
 fn commit_that_failed_in_a_later_stage_is_no_way_back() {
-    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
-    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n");
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1", "last-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n[[stage]]\nname = 'last'\napprove = true\n");
     let health = fixture.health("0s", "rollback");
-    let text = fs::read_to_string(fixture.treekeeper.home().join("treekeeper.toml")).unwrap();
+    let text = fs::read_to_string(
+        fixture
+            .treekeeper
+            .home()
+            .join(".config/treekeeper/treekeeper.toml"),
+    )
+    .unwrap();
     let health = health.replace("[health]", "[clusters.prod-1.health]");
     fixture.treekeeper.configure(&format!("{text}{health}"));
     let _daemon = fixture.serve(&["--poll", "1s"]);

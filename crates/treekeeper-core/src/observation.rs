@@ -156,6 +156,8 @@ impl ReadingWithRecords {
         };
 
         let mut health = ClusterHealth::of(&self.cluster, ledger, &self.convergence);
+        let reindexes = self.follow_ups.owed_reindexes();
+        health.reindexes = reindexes.map(|it| it.collection.clone()).collect();
         let pauses = self.records.pauses.partial();
         if pauses.is_some_and(|pauses| pauses.syncing_until(now).is_some()) {
             health.add_blocker(ClusterBlocker::Paused, "automatic syncs are paused".into());

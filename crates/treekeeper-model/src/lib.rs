@@ -27,7 +27,7 @@ pub use records::observed::{Observed, RecordFault};
 pub use records::reason::Reason;
 pub use records::{
     audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
-    rewind, safeguards, skipped,
+    reindex, rewind, safeguards, skipped,
 };
 pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};
@@ -36,7 +36,7 @@ pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
     NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, abridged, brief_duration, counted,
-    from_hex, hex, listed, shell_word, utc, whole_seconds,
+    from_hex, hex, listed, shell_word, thousands, utc, whole_seconds,
 };
 pub use strings::text::Text;
 pub use strings::{file_path, subjects, text_file};

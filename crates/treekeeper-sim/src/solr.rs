@@ -241,6 +241,10 @@ impl Configsets for Solr {
         Some(SolrCloud::of(&SolrCloud::root_of(configset), &self.znodes()))
     }
 
+    async fn files(&self, configset: &ZnodePath) -> Option<treekeeper_sync::solr::FileSet> {
+        Some(treekeeper_sync::solr::FileSet::of_live(&self.znodes(), configset))
+    }
+
     /// The model's errors quote no file.
     async fn mask(&self, _: &ZnodePath, _: Vec<&mut SolrMessage>) {}
 

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
+use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
+use treekeeper_core::status::ReindexReport;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::exchange::Client;
@@ -65,6 +67,13 @@ impl Inventory {
         let clouds: BTreeMap<ZnodePath, SolrCloud> =
             browse::collections(session).await?.into_iter().collect();
         let mut inventory = Inventory::default();
+        let stored = follow_ups::observe(session, None).await?;
+        let unknown = stored
+            .reindexes
+            .fault()
+            .map(|fault| format!("the reindexes are unknown: {fault}"));
+        inventory.report.warnings.extend(unknown);
+
         let mut rows = Vec::new();
         let mut all_aliases = Aliases::new();
         for (root, cloud) in &clouds {
@@ -83,12 +92,14 @@ impl Inventory {
                     );
                     inventory.report.warnings.push(printable(&warning).into_owned());
                 }
-                rows.push(CollectionRow::live(
-                    live,
-                    had_core,
-                    declared.iter().find(|it| it.name == live.name),
-                    &aliases,
-                ));
+                let declaration = declared.iter().find(|it| it.name == live.name);
+                let reindex = stored
+                    .owed_reindexes()
+                    .find(|it| it.collection == live.name && SolrCloud::root_of(&it.configset) == *root);
+                rows.push(CollectionRow {
+                    reindex: reindex.map(ReindexReport::of),
+                    ..CollectionRow::live(live, had_core, declaration, &aliases)
+                });
             }
             all_aliases.extend(aliases);
         }

@@ -249,15 +249,18 @@ pub async fn store_decision(
     conclude(Conclusion::new(Exit::Error, lines))
 }
 
-/// Returns the warnings for an action: a promoted commit has failed, or a rejected commit stays deployed or has newer
-/// commits on top.
+/// Returns the warnings for an action: an earlier stage owes a reindex, a promoted commit has failed, or a rejected
+/// commit stays deployed or has newer commits on top.
 pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
     let commit = &request.commit;
+    let reindexes = request.stage.map(|stage| facts.reindex_warnings(stage));
+    let reindexes = reindexes.unwrap_or_default();
     match request.action {
         CommitAction::Promote => facts
             .failure_warning(commit)
             .into_iter()
             .chain(idle_promotion(request, facts))
+            .chain(reindexes)
             .collect(),
         CommitAction::Reject => {
             let having = facts.members.iter().filter(|it| it.current() == Some(commit));
@@ -281,8 +284,15 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
             }
             warnings
         }
-        CommitAction::Approve | CommitAction::Retry => Vec::new(),
+        CommitAction::Approve => reindexes,
+        CommitAction::Retry => Vec::new(),
     }
+}
+
+/// Returns the note for an approval or a promotion that the earlier stages have finished a reindex.
+pub fn reindex_note(request: &CommitRequest, facts: &Facts) -> Option<String> {
+    let admits = matches!(request.action, CommitAction::Approve | CommitAction::Promote);
+    facts.reindex_note(request.stage.filter(|_| admits)?, &request.commit)
 }
 
 /// Returns why a request is a promotion that deploys nothing.
@@ -312,6 +322,7 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
         CommitAction::Retry => "Retrying",
     };
     let mut lines: Vec<Line> = warnings(request, facts).into_iter().map(Line::Warning).collect();
+    lines.extend(reindex_note(request, facts).map(|note| Line::Text(format!("note: {note}"))));
     lines.push(Line::Text(format!("{verb} {}.", subject(request, facts))));
     if request.action != CommitAction::Retry {
         return lines;

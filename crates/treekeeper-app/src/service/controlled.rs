@@ -22,7 +22,7 @@ use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Depth, Event, Failure, Mode, Outcome, Receipt, Restore, Timestamp};
-use treekeeper_sync::solr::CatchUp;
+use treekeeper_sync::solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms};
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::deploy::follow_up::{Steps, run_optional};
@@ -322,6 +322,24 @@ impl Service for ClusterService {
         }
         .catch_up(skipped, cluster)
         .await
+    }
+
+    async fn check_reindexes(
+        &self,
+        session: &Session,
+        due: &[DueReindex],
+        terms: ReindexTerms,
+        cluster: &ClusterReading,
+    ) -> ReindexResults {
+        let Ok(syncer) = &self.syncer else {
+            return ReindexResults::default();
+        };
+        let steps = Steps {
+            syncer,
+            session,
+            updates: &Self::unread_updates(),
+        };
+        steps.check_reindexes(due, terms, cluster).await
     }
 
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {

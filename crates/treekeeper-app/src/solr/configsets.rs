@@ -6,7 +6,7 @@ use treekeeper_model::follow_up::Reload;
 use treekeeper_model::secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::solr::{Configsets, SolrCloud, SolrMessage};
+use treekeeper_sync::solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 
 use super::collections::{read_collection, read_collections};
 use crate::plaintext;
@@ -53,6 +53,11 @@ impl Configsets for LiveConfigsets<'_> {
         let root = SolrCloud::root_of(configset);
         let read = read_collection(self.session, &root, collection).await.ok()?;
         Some(SolrCloud::of(&root, &read))
+    }
+
+    async fn files(&self, configset: &ZnodePath) -> Option<FileSet> {
+        let live = zk::observe_permitted(self.session, configset).await.ok()?;
+        Some(FileSet::of_live(&live, configset))
     }
 
     async fn mask(&self, configset: &ZnodePath, messages: Vec<&mut SolrMessage>) {

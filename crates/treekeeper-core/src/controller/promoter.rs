@@ -285,6 +285,7 @@ impl Promoter {
                     stage: name(view),
                     is_sender: facts.is_sender(member),
                     unapproved: view.decision.unapproved.clone(),
+                    reindexes: view.reindex_sentences(),
                     stuck: backlogs[&name(view)].stuck.clone(),
                 }),
                 ..view.map(|view| view.outlook(member)).unwrap_or_default()

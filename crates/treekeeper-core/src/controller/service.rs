@@ -14,7 +14,7 @@ use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
 use treekeeper_sync::intervention;
 use treekeeper_sync::operation::{Event, Failure, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::DriftFingerprint;
-use treekeeper_sync::solr::{CatchUp, ReloadResults};
+use treekeeper_sync::solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
 
 use super::connection::Connection;
 use super::last_state::LastState;
@@ -172,6 +172,14 @@ pub trait Service: Clone {
         skipped: &SkippedReplicas,
         cluster: &ClusterReading,
     ) -> CatchUp;
+    /// Asks Solr for the progress of these reindexes.
+    async fn check_reindexes(
+        &self,
+        session: &Session<Self>,
+        due: &[DueReindex],
+        terms: ReindexTerms,
+        cluster: &ClusterReading,
+    ) -> ReindexResults;
 
     /// Runs the optional commands, and returns the name of each with its error, if any.
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;

@@ -8,6 +8,7 @@ mod attempts;
 mod chat;
 mod news;
 mod outbox;
+mod reindexes;
 mod status;
 mod text;
 mod verdicts;
@@ -78,6 +79,10 @@ pub enum Event {
     StageStuck,
     /// ZooKeeper was restored from an older copy, or has lost its data.
     Restored,
+    /// A Solr collection holds documents from another schema.
+    ReindexOwed,
+    /// That reindex is done, or was given up.
+    ReindexEnded,
 }
 
 /// The part of an event in the story of a failure, which a chat gets as one message.

@@ -14,7 +14,7 @@ use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::verdicts::{self, VerdictEvent};
-use super::{Event, Part, TEXT_MAX, shown};
+use super::{Event, Part, TEXT_MAX, reindexes, shown};
 use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
 use crate::report::status::capitalized;
@@ -89,6 +89,9 @@ pub(super) struct NotifiedState {
     /// Whether a search handler fails while that reload is owed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     has_failing_search: bool,
+    /// The collections whose reindex is owed.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    reindexes: BTreeSet<String>,
     /// When the last restore of ZooKeeper was noticed.
     #[serde(skip_serializing_if = "Option::is_none")]
     rewound_at: Option<Timestamp>,
@@ -170,6 +173,10 @@ impl NotifiedState {
         }
         for text in self.of_steps(report) {
             news.push(alone(Event::AfterSyncFailed, text, report.commit()));
+        }
+
+        for (event, text) in reindexes::news(&mut self.reindexes, report) {
+            news.push(alone(event, text, report.commit()));
         }
 
         if let Some(refused) = refusal(report)
@@ -327,7 +334,10 @@ impl NotifiedState {
 
         let mut news = Vec::new();
         if let Some(commit) = unapproved {
-            let text = approval_required(&stage.stage, commit);
+            let mut text = approval_required(&stage.stage, commit);
+            for reindex in &stage.reindexes {
+                text = text.words(&format!("; {reindex}"));
+            }
             news.push(News::new(Event::ApprovalRequired, text, Some(commit), report));
         }
         if !was_stuck && let Some((commit, cluster)) = &stage.stuck {

@@ -97,6 +97,8 @@ pub struct StageEvents {
     /// Whether this cluster sends the notifications.
     pub is_sender: bool,
     pub unapproved: Option<Revision>,
+    /// The sentences about the reindexes of the earlier stages, for the approver.
+    pub reindexes: Vec<String>,
     pub stuck: Option<(Revision, String)>,
 }
 

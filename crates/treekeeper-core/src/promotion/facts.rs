@@ -100,6 +100,8 @@ pub struct ClusterHealth {
     pub lag: Option<(ClusterBlocker, Phrase)>,
     /// Whether the hosts that failed on the commit which was rolled back have failed on the rollback's target too.
     pub have_hosts_failed_again: bool,
+    /// The collections whose reindex is owed. No gate depends on them.
+    pub reindexes: Vec<String>,
 }
 
 /// A reason why a cluster cannot deploy another commit, the most serious first.
@@ -149,6 +151,7 @@ impl ClusterHealth {
         let undone = cluster.state.state().and_then(|state| state.undone_deployment());
 
         ClusterHealth {
+            reindexes: Vec::new(),
             have_hosts_failed_again: undone
                 .is_some_and(|undone| undone.have_hosts_failed_again || is_failing),
             ledger,

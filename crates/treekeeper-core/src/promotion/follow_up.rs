@@ -1,6 +1,6 @@
 //! The effect of reloads and required commands on a deployment's verdict and on the target of a rollback.
 
-use treekeeper_model::follow_up::FollowUps;
+use treekeeper_model::follow_up::{FollowUps, Owed};
 use treekeeper_model::{Revision, ZnodePath};
 
 use super::ledger::{Ledger, RefusalResponse, Verdict, VerdictState};
@@ -18,10 +18,29 @@ impl Ledger {
     /// Records the owed steps, which keep the current commit from passing.
     pub fn note_follow_ups(&mut self, stored: &FollowUps) {
         let owed = self.due_follow_ups(stored);
+        let reloads = stored.known_owed().into_iter().flat_map(Owed::reloads);
+        let breaking = reloads.flat_map(|reload| &reload.breaking).map(|it| &it.commit);
+        let mut commits = breaking.chain(stored.known_reindexes().iter().map(|it| &it.commit));
+        let is_reindexing = commits.any(|commit| self.is_judging(commit.as_ref()));
         if let Some(verdict) = self.watched() {
+            verdict.watch.is_reindexing = is_reindexing;
+            verdict.watch.has_reindex |= is_reindexing;
             verdict.is_unloaded |= owed.is_some() && !verdict.watch.only_reports;
             verdict.owed = owed.as_deref().map(shortened);
         }
+    }
+
+    /// Returns whether the running watch judges a commit: it is the current one, or was replaced before its verdict.
+    pub fn is_judging(&self, commit: Option<&Revision>) -> bool {
+        let Some(place) = commit.and_then(|commit| self.place(commit)) else {
+            return false;
+        };
+        let is_undecided =
+            |it: &Verdict| matches!(it.state, VerdictState::Watching | VerdictState::Superseded);
+        self.verdicts[place..].iter().all(is_undecided)
+            && self
+                .current_verdict()
+                .is_some_and(|it| it.state == VerdictState::Watching)
     }
 
     /// Records that every step has succeeded for a commit.

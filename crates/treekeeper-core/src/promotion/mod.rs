@@ -18,6 +18,7 @@ mod hosts;
 mod ledger;
 mod recheck;
 mod records;
+mod reindexes;
 mod rejection;
 mod removed;
 mod retry_scope;

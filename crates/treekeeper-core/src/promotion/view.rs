@@ -71,6 +71,16 @@ impl StageView<'_> {
             .clone()
     }
 
+    /// Returns what the approver of the waiting commit should know about the reindexes of the earlier stages.
+    pub fn reindex_sentences(&self) -> Vec<String> {
+        let Some(commit) = &self.decision.unapproved else {
+            return Vec::new();
+        };
+        let facts = self.judge.facts;
+        let warnings = facts.reindex_warnings(self.index).into_iter();
+        warnings.chain(facts.reindex_note(self.index, commit)).collect()
+    }
+
     /// Returns the decision for one of the stage's clusters.
     pub fn outlook(&self, member: &Member) -> ClusterDecision {
         let warned = |commit: &Revision| Some((commit.clone(), self.rejection_warning(commit)?));

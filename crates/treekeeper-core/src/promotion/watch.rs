@@ -165,6 +165,7 @@ impl Ledger {
         let interval = match (hosts, verdict.failures) {
             // No healthy time counts while a reload is owed or the commit's znodes are overwritten.
             _ if verdict.owed.is_some() || verdict.differs.is_some() => rules.every,
+            _ if verdict.awaits_reindex() => rules.every,
             (HostsState::Converged, 0) if !verdict.watch.is_counting => Duration::ZERO,
             (HostsState::Converged, 0) if !verdict.watch.is_settled => rules.every.min(left(rules.period)),
             (HostsState::Converged, 0) => rules.every.min(left(rules.required())),
@@ -223,6 +224,14 @@ impl Ledger {
 
         verdict.reason = result.err().map(shortened);
         checks::add(&mut verdict.checks, verdict.reason.as_deref(), now);
+        // The index may be empty on purpose.
+        let result = result.or_else(|reason| {
+            if verdict.watch.is_reindexing {
+                Ok(())
+            } else {
+                Err(reason)
+            }
+        });
         verdict.failures = result.map_or(verdict.failures.saturating_add(1), |()| 0);
         // A commit is settled after the health period. To pass, it must also stay healthy for the stage's
         // soak.
@@ -291,6 +300,11 @@ impl Verdict {
         self.watch.responses = responds.then_some(0);
     }
 
+    /// Returns whether the last check has failed, which did not count because of the commit's reindex.
+    fn awaits_reindex(&self) -> bool {
+        self.watch.is_reindexing && self.reason.is_some()
+    }
+
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
     pub fn sentence(&self) -> Phrase {
         let origin = self.change.as_ref().map(|change| change.clause());
@@ -334,6 +348,9 @@ impl Verdict {
                 commit,
                 Phrase::quotation(obstacle.map_or("", String::as_str))
             ),
+            (VerdictState::Watching, ..) if self.awaits_reindex() => {
+                phrase!("{} is waiting for its reindex, and unhealthy: {}", commit, reason)
+            }
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 phrase!("{} is unhealthy: {}", commit, reason)
             }

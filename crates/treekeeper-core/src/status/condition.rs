@@ -7,7 +7,7 @@ use treekeeper_model::cluster::{Pin, StopNote};
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{Fragment, NAMED_MAX, Phrase, Revision, listed, phrase};
+use treekeeper_model::{Fragment, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
@@ -65,6 +65,8 @@ pub enum Condition {
     },
     /// Other clients have changed so many znodes.
     Drifted(Counts),
+    /// These Solr collections hold documents from another schema, or may.
+    ReindexOwed(Vec<String>),
     /// The cluster is pinned at this commit, but has another one, as after a restore of ZooKeeper.
     OffPin(Revision),
     Pinned(Pin),
@@ -238,6 +240,9 @@ impl Condition {
             | Self::Watching(verdict) => verdict.sentence(),
             Self::Unloaded(failure) => Phrase::quotation(&failure.to_string()),
             Self::SearchFails { .. } => "a search handler is failing".into(),
+            Self::ReindexOwed(names) => {
+                phrase!("a reindex is owed for {}", printable(&listed(names, NAMED_MAX)))
+            }
             Self::Stopped(_) => "the cluster is stopped".into(),
             Self::StopDue => {
                 "a stop is stored for this cluster and will be applied before the next sync".into()

@@ -315,6 +315,11 @@ fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
             last_loaded: reading.ledger().and_then(|ledger| ledger.last_loaded()).cloned(),
         });
     }
+    let reindexes = &reading.after_sync.reindexes;
+    if !reindexes.is_empty() {
+        let names = reindexes.iter().map(|it| it.collection.clone());
+        all.push(Condition::ReindexOwed(names.collect()));
+    }
     if let Some(owed) = reading.after_sync.owed.clone() {
         all.push(if reading.after_sync.is_delayed {
             Condition::ReloadDelayed(owed)

@@ -21,6 +21,7 @@ use std::sync::Arc;
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
+pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub(crate) use without_data::{STEP_FAILED, WITHHELD};
 
@@ -259,6 +260,12 @@ impl ClusterStatus {
             )
         });
         [own, of_leader]
+    }
+
+    /// Returns the reindexes that are owed.
+    pub fn reindexes(&self) -> &[ReindexReport] {
+        self.reading()
+            .map_or(&[], |reading| &reading.after_sync.reindexes)
     }
 
     /// Returns the daemon's current failures; safe to print.

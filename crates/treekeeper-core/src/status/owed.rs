@@ -1,8 +1,9 @@
-//! The owed and failed reloads and `[[after_sync]]` commands in the status of a cluster.
+//! The owed and failed reloads, reindexes and `[[after_sync]]` commands in the status of a cluster.
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::{FollowUps, StepFailure};
+use treekeeper_model::reindex::{DocumentCount, Reindex};
 use treekeeper_model::{Phrase, RecordFault, Revision, phrase};
 
 /// The owed and failed steps of a cluster.
@@ -17,6 +18,39 @@ pub struct FollowUpReport {
     /// The Solr replicas that have missed a reload and may run older files, as one sentence for each configset.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
+    /// The Solr collections that hold documents from another schema, or may.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reindexes: Vec<ReindexReport>,
+}
+
+/// An owed reindex.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ReindexReport {
+    pub collection: String,
+    /// The changed fields; empty for a reader who may not see data.
+    pub fields: Vec<String>,
+    /// The commit that has changed them; `None` after a restore or an edit.
+    pub commit: Option<Revision>,
+    /// The last count; `None` if there has been none.
+    pub documents: Option<DocumentCount>,
+    /// Why that count is not current, or why the reindex has not ended.
+    pub obstacle: Option<String>,
+    /// All of that in words.
+    pub message: Phrase,
+}
+
+impl ReindexReport {
+    /// Returns the report of a stored reindex.
+    pub fn of(reindex: &Reindex) -> ReindexReport {
+        ReindexReport {
+            collection: reindex.collection.clone(),
+            fields: reindex.formats.keys().cloned().collect(),
+            commit: reindex.commit.clone(),
+            documents: reindex.count,
+            obstacle: reindex.obstacle.clone(),
+            message: reindex.sentence(),
+        }
+    }
 }
 
 impl FollowUpReport {
@@ -35,6 +69,7 @@ impl FollowUpReport {
                 .known_skipped()
                 .map(|skipped| skipped.sentences())
                 .unwrap_or_default(),
+            reindexes: stored.owed_reindexes().map(ReindexReport::of).collect(),
         }
     }
 
@@ -50,14 +85,8 @@ impl FollowUpReport {
 
     /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
     pub fn sentences(&self) -> impl Iterator<Item = Phrase> {
-        let failed = self.failures.iter().map(|it| {
-            let then = if it.reason.ends_with(treekeeper_sync::solr::REINDEX) {
-                ", and then clear this warning with `sync --drop-reload`"
-            } else {
-                ""
-            };
-            phrase!("{}{} (at {})", Phrase::quotation(&it.to_string()), then, it.at)
-        });
+        let failed = self.failures.iter();
+        let failed = failed.map(|it| phrase!("{} (at {})", Phrase::quotation(&it.to_string()), it.at));
         self.owed
             .clone()
             .into_iter()

@@ -111,6 +111,8 @@ pub enum HealthReason {
     Stopped,
     Paused,
     Converging,
+    /// A Solr collection holds documents from another schema, or may.
+    Reindex,
     /// The commit is in its health period or its soak.
     Watching,
     NeverSynced,
@@ -142,7 +144,9 @@ impl Health {
         let (reason, message) = fault.unzip();
         let status = match reason {
             None => HealthState::Healthy,
-            Some(HealthReason::Converging | HealthReason::Watching) => HealthState::Progressing,
+            Some(HealthReason::Converging | HealthReason::Reindex | HealthReason::Watching) => {
+                HealthState::Progressing
+            }
             Some(HealthReason::Stopped | HealthReason::Paused) => HealthState::Suspended,
             Some(HealthReason::Failed | HealthReason::RolledBack) => HealthState::Degraded,
             Some(HealthReason::Unreachable | HealthReason::NeverSynced | HealthReason::NoVerdict) => {
@@ -187,6 +191,8 @@ pub enum State {
     Ungated,
     Drifted,
     Paused,
+    /// A Solr collection needs a reindex.
+    Reindex,
     /// The cluster's next commit is due.
     Pending,
     Converging,
@@ -203,7 +209,7 @@ pub enum State {
 impl State {
     /// Returns whether the cluster needs an operator's attention.
     pub fn is_troubled(self) -> bool {
-        self <= State::Paused || self == State::Unknown
+        self <= State::Reindex || self == State::Unknown
     }
 
     /// Returns the key that sorts the most troubled state first.

@@ -139,6 +139,11 @@ fn remove_step_output(follow_ups: &mut FollowUps) {
         }
         Some(owed)
     });
+    follow_ups.reindexes = follow_ups.reindexes.map(|record| {
+        let mut record = record.clone();
+        record.collections.iter_mut().for_each(|it| it.formats.clear());
+        record
+    });
     follow_ups.log = follow_ups.log.map(|log| {
         let mut log = log.clone();
         for failure in &mut log.failures {

@@ -76,6 +76,7 @@ impl MetricSources<'_> {
             obstacles(&mut sampler, &snapshot.report);
             tree(&mut sampler, &snapshot.report);
             hosts(&mut sampler, &snapshot.report);
+            reindexes(&mut sampler, &snapshot.report);
             activity(&mut sampler, snapshot);
             measures.sample(&mut sampler);
         }
@@ -168,6 +169,19 @@ fn tree(sampler: &mut Sampler, status: &ClusterStatus) {
     }
     let help = "Znodes that drift again after every heal";
     sampler.gauge("contested_paths", help, status.known.contested.len());
+}
+
+/// Adds the owed reindexes, and the progress of each.
+fn reindexes(sampler: &mut Sampler, status: &ClusterStatus) {
+    let help = "Solr collections whose reindex is owed";
+    sampler.gauge("reindexes_owed", help, status.reindexes().len());
+    for reindex in status.reindexes() {
+        if let Some(count) = reindex.documents {
+            let help = "Documents that were indexed under another schema, by collection";
+            let labels = [("collection", &reindex.collection[..])];
+            sampler.add("reindex_old_documents", help, &labels, gauge(count.old));
+        }
+    }
 }
 
 /// Adds the number of hosts in each state.

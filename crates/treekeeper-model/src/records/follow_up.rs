@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
+use super::reindex::{BreakingChange, Reindex, Reindexes};
 use super::skipped::SkippedReplicas;
 use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
 
@@ -91,6 +92,9 @@ pub struct Reload {
     /// Whether an override has let the schema break the index, so that old documents can cause server errors.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_reindex: bool,
+    /// The changes that owe a reindex, until the first attempt has moved them into [`Reindexes`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub breaking: Vec<BreakingChange>,
     /// Whether Solr has refused the files, and no replica has loaded them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub never_loaded: bool,
@@ -109,6 +113,7 @@ impl Reload {
             is_of_new_commit: false,
             doubted_handlers: BTreeSet::new(),
             awaits_reindex: false,
+            breaking: Vec::new(),
             never_loaded: false,
         }
     }
@@ -119,6 +124,7 @@ impl Reload {
         self.done = newer.done;
         self.never_loaded = newer.never_loaded;
         self.awaits_reindex |= newer.awaits_reindex;
+        self.breaking.extend(newer.breaking);
         self.is_of_new_commit |= newer.is_of_new_commit;
 
         // A heal or a restore keeps the commit, and so the doubts about it.
@@ -200,6 +206,7 @@ pub struct FollowUps {
     pub owed: Observed<Option<Owed>>,
     pub log: Observed<FailureLog>,
     pub skipped: Observed<SkippedReplicas>,
+    pub reindexes: Observed<Reindexes>,
 }
 
 impl Owed {
@@ -356,6 +363,7 @@ impl FollowUps {
             owed: Observed::Known(None),
             log: Observed::Known(FailureLog::default()),
             skipped: Observed::Known(SkippedReplicas::default()),
+            reindexes: Observed::Known(Reindexes::default()),
         }
     }
 
@@ -386,6 +394,16 @@ impl FollowUps {
             .filter(|skipped| !skipped.configsets.is_empty())
     }
 
+    /// Returns the known records of reindexes, including those that are no longer owed.
+    pub fn known_reindexes(&self) -> &[Reindex] {
+        self.reindexes.known().map_or(&[], |record| &record.collections)
+    }
+
+    /// Returns the reindexes that are known to be owed.
+    pub fn owed_reindexes(&self) -> impl Iterator<Item = &Reindex> {
+        self.known_reindexes().iter().filter(|it| it.is_owed())
+    }
+
     /// Returns the faults of all these records.
     pub fn faults(&self) -> impl Iterator<Item = &RecordFault> {
         self.owed
@@ -393,6 +411,7 @@ impl FollowUps {
             .into_iter()
             .chain(self.log.fault())
             .chain(self.skipped.fault())
+            .chain(self.reindexes.fault())
     }
 
     /// Returns a sentence about the pending steps, unless only the refusal of the commit `failed` remains.

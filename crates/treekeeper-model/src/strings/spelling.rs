@@ -103,6 +103,14 @@ pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
+/// Returns `12,400`.
+pub fn thousands(number: u64) -> String {
+    match number / 1000 {
+        0 => number.to_string(),
+        upper => format!("{},{:03}", thousands(upper), number % 1000),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

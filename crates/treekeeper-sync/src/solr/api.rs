@@ -13,6 +13,7 @@ use treekeeper_model::follow_up::Reload;
 use super::cloud::SolrCloud;
 use super::error::{SolrError, SolrMessage};
 use super::response::Response;
+use super::xml::FileSet;
 
 /// The timeout of the request that is sent under the cluster lock.
 const BEFORE_WRITE_MAX: Duration = Duration::from_secs(5);
@@ -62,6 +63,8 @@ pub trait Configsets {
     async fn clouds(&self, reloads: &[&Reload]) -> Result<BTreeMap<ZnodePath, SolrCloud>, String>;
     /// Reads the live nodes and at least this collection again; `None` if that fails.
     async fn cloud_of(&self, configset: &ZnodePath, collection: &str) -> Option<SolrCloud>;
+    /// Reads the files of a configset; `None` if that fails.
+    async fn files(&self, configset: &ZnodePath) -> Option<FileSet>;
     /// Masks the secrets in Solr's errors: a parser's message can quote a file of the configset.
     async fn mask(&self, configset: &ZnodePath, messages: Vec<&mut SolrMessage>);
     /// Returns whether a commit that passes in this cluster is promoted.

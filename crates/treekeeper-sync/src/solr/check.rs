@@ -452,6 +452,7 @@ fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) ->
     let mut check = since(&live);
 
     check.load = LoadCheck::of(path, [&live, &files.planned], users, rules);
+    check.is_repair = rules.is_repair;
     check.may_block = !(rules.goes_back || rules.is_repair || returns);
     check.is_allowed = rules.allows_reindex(path);
     check

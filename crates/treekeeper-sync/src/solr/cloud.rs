@@ -31,7 +31,7 @@ pub struct Collection {
     pub configset: String,
     pub replicas: Vec<Replica>,
     /// The names of the replicas of each shard that is in use; a split leaves an inactive one.
-    pub shards: Vec<Vec<String>>,
+    pub shards: BTreeMap<String, Vec<String>>,
 
     /// Whether the states of the replicas are in the children of `state.json`.
     pub has_per_replica_state: bool,
@@ -145,19 +145,19 @@ impl SolrCloud {
             }
         });
 
-        let in_use =
-            values(&state["shards"]).filter(|shard| shard["state"].as_str().is_none_or(|it| it == "active"));
-        let names = |shard: &Value| {
-            shard["replicas"]
-                .as_object()
-                .into_iter()
-                .flat_map(|all| all.keys().cloned())
-                .collect()
-        };
+        let mut shards = BTreeMap::new();
+        for (name, shard) in state["shards"].as_object().into_iter().flatten() {
+            if shard["state"].as_str().is_none_or(|it| it == "active") {
+                let replicas = shard["replicas"]
+                    .as_object()
+                    .into_iter()
+                    .flat_map(|all| all.keys());
+                shards.insert(name.clone(), replicas.cloned().collect());
+            }
+        }
 
         Ok(Collection {
-            shards: in_use.map(names).collect(),
-
+            shards,
             name: name.to_owned(),
             configset: setting("configName").ok_or(id)?,
             is_read_only: is_set("readOnly"),
@@ -191,7 +191,7 @@ impl Collection {
             .map(|it| &it.name)
             .collect();
         self.shards
-            .iter()
+            .values()
             .map(|names| names.iter().filter(|name| active.contains(name)).count())
             .collect()
     }

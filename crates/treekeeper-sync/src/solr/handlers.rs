@@ -95,6 +95,18 @@ pub(super) fn needs_no_parameters(handler: &str) -> bool {
     handler == "/select" || handler.ends_with(PING)
 }
 
+/// Returns the paths of the search handlers that a query cannot harm, `/select` first.
+pub(super) fn search_handlers(config: &SolrConfig<'_>) -> Vec<String> {
+    let mut paths = Vec::new();
+    for (path, (is_testable, _)) in testability(config, &BTreeSet::new()) {
+        if is_testable == Some(true) && !path.ends_with(PING) {
+            paths.push(path);
+        }
+    }
+    paths.sort_by_key(|path| path != "/select");
+    paths
+}
+
 /// Returns the handlers that Solr no longer has under the configuration `new`.
 pub(super) fn removed<'a>(old: &SolrConfig<'a>, new: &SolrConfig<'_>) -> Vec<&'a str> {
     if !new.xml.gaps.is_empty() {

@@ -29,8 +29,6 @@ pub struct Evidence<'a> {
     pub broken_handlers: BTreeMap<String, SolrMessage>,
     /// The handlers that fail without proof against the commit, each with a predicate that is safe to print.
     pub doubted_handlers: BTreeMap<String, String>,
-    /// The warning about a handler that fails until the collection is reindexed; safe to print.
-    pub reindex_warning: Option<String>,
     /// Why search handlers were not checked; safe to print.
     pub notes: Vec<String>,
     /// The handlers that fail, and may have failed before; safe to print.
@@ -59,7 +57,6 @@ impl Evidence<'_> {
             is_core_by_core: false,
             broken_handlers: BTreeMap::new(),
             doubted_handlers: BTreeMap::new(),
-            reindex_warning: None,
             notes: Vec::new(),
             warnings: Vec::new(),
         }

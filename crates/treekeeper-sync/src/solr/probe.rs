@@ -33,9 +33,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The errors of a suggester that only lacks its dictionary.
 const NOT_BUILT: [&str; 2] = ["suggester was not built", "Lookup not supported at this time"];
 
-/// The end of the warning about a handler that old documents break.
-pub const REINDEX: &str = "reindex the collection";
-
 /// The errors of a request that no index could answer. A ping and a lazy handler report them as server errors.
 const INVALID: [&str; 9] = [
     "undefined field",
@@ -225,8 +222,8 @@ fn judge_failure(
     let collection = evidence.collection.name.clone();
     let status = response.status();
     if owed.awaits_reindex && status == 500 && !INVALID.iter().any(|words| response.mentions(words)) {
-        evidence.reindex_warning = Some(format!(
-            "{handler} of {collection} responded with 500 after the allowed schema change: {REINDEX}"
+        evidence.warnings.push(format!(
+            "{handler} of {collection} responded with 500 after the allowed schema change"
         ));
         return ControlFlow::Continue(());
     }

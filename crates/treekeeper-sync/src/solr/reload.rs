@@ -160,10 +160,6 @@ fn judge(
             _ => {}
         }
         results.extend(judgement.result);
-
-        // The log of failures keeps this warning for the status.
-        round.warnings.extend(evidence.reindex_warning.clone());
-        results.extend(evidence.reindex_warning.clone().map(StepResult::BrokenBefore));
     }
 
     reload.doubted_handlers = all

@@ -37,7 +37,7 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         replicas: replicas.to_vec(),
         has_per_replica_state: false,
         is_read_only: false,
-        shards: Vec::new(),
+        shards: Default::default(),
 
         own_files: Default::default(),
     };

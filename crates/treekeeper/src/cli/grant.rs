@@ -6,8 +6,8 @@ use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::{
-    UnresolvedCommitRequest, check_reason, check_stages, refusal, ruling, stage_named, store_decision,
-    warnings,
+    UnresolvedCommitRequest, check_reason, check_stages, refusal, reindex_note, ruling, stage_named,
+    store_decision, warnings,
 };
 use treekeeper_app::service::{SyncPreview, fleet};
 use treekeeper_app::settings::fleet_settings::FleetSettings;
@@ -140,6 +140,9 @@ impl GrantArgs {
 
         if self.dry_run {
             say::warnings(&warnings(&request, &facts));
+            if let Some(note) = reindex_note(&request, &facts) {
+                say::say(&format!("note: {note}"));
+            }
             return judged.map(|_| Exit::Done);
         }
 

@@ -7,7 +7,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, Owed};
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::solr::{self, CatchUp};
+use treekeeper_sync::solr::{self, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 
 use super::syncer::Syncer;
 use crate::engine::Updates;
@@ -57,6 +57,19 @@ impl Steps<'_> {
         match &self.syncer.solr {
             Some(nodes) => solr::catch_up(nodes, &self.configsets(cluster), skipped).await,
             None => CatchUp::default(),
+        }
+    }
+
+    /// Asks Solr for the progress of these reindexes, if Solr is configured.
+    pub async fn check_reindexes(
+        &self,
+        due: &[DueReindex],
+        terms: ReindexTerms,
+        cluster: &ClusterReading,
+    ) -> ReindexResults {
+        match &self.syncer.solr {
+            Some(nodes) => solr::check_reindexes(nodes, &self.configsets(cluster), due, terms).await,
+            None => ReindexResults::default(),
         }
     }
 

@@ -62,6 +62,7 @@ fn needs_watcher(observation: &ReadingWithRecords) -> bool {
         || ledger.is_open()
         || ledger.due_follow_ups(&observation.follow_ups).is_some()
         || observation.follow_ups.known_skipped().is_some()
+        || !observation.follow_ups.known_reindexes().is_empty()
 }
 
 /// Returns the verdict on the newest deployment, once its watch and the response to it have ended.

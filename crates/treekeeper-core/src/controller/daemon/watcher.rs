@@ -92,7 +92,12 @@ impl<P: Process> Watcher<P> {
             ),
         };
 
-        let watched = watch.step(connection).await?;
+        let mut watched = watch.step(connection).await?;
+        watched.next = watched
+            .next
+            .into_iter()
+            .chain(timer.counts.until_next(service.runtime()))
+            .min();
         if let Some(receipt) = watched.retried {
             self.process.announce(Notice::Retried(receipt)).await;
         }

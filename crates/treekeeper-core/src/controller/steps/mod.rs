@@ -4,6 +4,7 @@
 //! All progress is stored in the cluster, so the daemon or any later sync can finish the steps of a killed process. A
 //! verdict is stored before the record of its steps is deleted, so no commit passes in between.
 
+mod reindexes;
 mod results;
 mod skipped;
 
@@ -52,13 +53,9 @@ impl<S: Service> Steps<'_, S> {
             receipt.follow_up.end = settled.unwrap_or_else(|problem| {
                 FollowUpEnd::Owed(format!("a reload may be owed: {}", problem.message()))
             });
-            // Once nothing is owed, reload the Solr replicas that an earlier reload skipped because they were
-            // inactive.
-            if receipt.follow_up.end == FollowUpEnd::Done
-                && let Err(problem) = self.catch_up(receipt).await
-            {
+            if let Err(problem) = Box::pin(self.after_reloads(receipt)).await {
                 receipt.warnings.push(format!(
-                    "cannot reload the skipped replicas: {}",
+                    "cannot check for skipped replicas and reindexes: {}",
                     problem.message()
                 ));
             }
@@ -83,6 +80,18 @@ impl<S: Service> Steps<'_, S> {
                     .push(format!("cannot record the result of [[after_sync]]: {why}"));
             }
         }
+    }
+
+    /// Reloads the Solr replicas that an earlier reload has skipped, and checks the reindexes.
+    async fn after_reloads(&self, receipt: &mut Receipt) -> Result<(), Problem> {
+        if self.service.runtime().is_cancelled(self.cancel) {
+            return Ok(());
+        }
+        let stored = follow_ups::read(self.session, None).await?;
+        if receipt.follow_up.end == FollowUpEnd::Done {
+            self.catch_up(&stored, receipt).await?;
+        }
+        self.report_reindexes(&stored, receipt).await
     }
 
     /// Runs the owed steps, unless another process is running them or the last attempt was too recent.

@@ -5,17 +5,18 @@ use treekeeper_model::follow_up::{
     Attempt, FailureLog, FollowUpStep, FollowUps, Owed, StepFailure, StepResult,
 };
 use treekeeper_model::history::Kind;
-use treekeeper_model::{DataVersion, Observed, Revision};
+use treekeeper_model::reindex::REINDEX_PATH;
+use treekeeper_model::{DataVersion, NAMED_MAX, Observed, Revision, listed, printable};
 use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
 
-use super::Steps;
+use super::{Steps, reindexes};
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Round, Service};
 use crate::controller::store::{follow_ups, ledger};
 use crate::problem::Problem;
 use crate::promotion::{Ledger, OnFailure, VerdictState};
 
-/// Drops every owed step, clears the failures from the status, and returns a message for the operator.
+/// Drops every owed step and reindex, clears the failures from the status, and returns a message for the operator.
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
@@ -37,17 +38,21 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
         follow_ups::update_skipped(session, |skipped| skipped.configsets.clear()).await?;
     }
 
-    let names: Vec<String> = stored
-        .known_owed()
-        .iter()
-        .flat_map(|it| &it.steps)
-        .map(FollowUpStep::name)
-        .collect();
+    if !stored.known_reindexes().is_empty() || stored.reindexes.fault().is_some() {
+        session.delete(REINDEX_PATH).await?;
+    }
+
+    let steps = stored.known_owed().into_iter().flat_map(|it| &it.steps);
+    let mut names = Vec::from_iter(steps.map(FollowUpStep::name));
+    let collections = Vec::from_iter(stored.owed_reindexes().map(|it| printable(&it.collection)));
+    if !collections.is_empty() {
+        names.push(format!("the reindex of {}", listed(&collections, NAMED_MAX)));
+    }
     Ok(match stored.records.len() {
+        _ if !names.is_empty() => format!("Dropped {}.", names.join(", ")),
         0 if stored.known_skipped().is_some() => "Dropped the reloads of the skipped replicas.".to_owned(),
         0 => "No reload was owed.".to_owned(),
-        _ if names.is_empty() => "Dropped the owed steps.".to_owned(),
-        _ => format!("Dropped {}.", names.join(", ")),
+        _ => "Dropped the owed steps.".to_owned(),
     })
 }
 
@@ -58,7 +63,7 @@ pub(super) async fn record(
     owed: &Owed,
     commit: Option<Revision>,
     Round {
-        results,
+        mut results,
         is_fix,
         replicas,
         is_postponed,
@@ -104,6 +109,8 @@ pub(super) async fn record(
     if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
         follow_ups::update_skipped(session, |skipped| skipped.apply(&replicas)).await?;
     }
+
+    reindexes::note_reloads(session, stored, &mut results).await?;
 
     // The unfinished steps replace the stored records. A step that has failed the commit stays owed, so that
     // the next commit cannot pass with the refused files.

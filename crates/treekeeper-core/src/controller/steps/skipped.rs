@@ -1,5 +1,6 @@
 //! The reload of the Solr replicas that an earlier reload has skipped. It needs no claim: a second one does no harm.
 
+use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::skipped::{CatchUpFailure, SkippedReplicas};
 use treekeeper_sync::operation::{Depth, Receipt};
 use treekeeper_sync::solr::CatchUp;
@@ -27,14 +28,13 @@ impl<S: Service> Steps<'_, S> {
             .as_ref()
             .is_none_or(|last| !is_backing_off(last.at, last.count, self.session.time()))
         {
-            self.catch_up(&mut receipt).await?;
+            self.catch_up(&stored, &mut receipt).await?;
         }
         Ok(Some(receipt))
     }
 
     /// Reloads the skipped replicas that are active again, and forgets those that were deleted.
-    pub(super) async fn catch_up(&self, receipt: &mut Receipt) -> Result<(), Problem> {
-        let stored = follow_ups::read(self.session, None).await?;
+    pub(super) async fn catch_up(&self, stored: &FollowUps, receipt: &mut Receipt) -> Result<(), Problem> {
         let Some(mut skipped) = stored.known_skipped().cloned() else {
             return Ok(());
         };

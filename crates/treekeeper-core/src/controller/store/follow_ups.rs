@@ -2,6 +2,7 @@
 
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use treekeeper_model::reindex::{REINDEX_PATH, Reindexes};
 use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
 use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::exchange::{Kind, Mode, ReadNode, update_own};
@@ -22,7 +23,8 @@ pub async fn observe<C: ClusterClient>(session: &C, names: Option<&[String]>) ->
                 records: Vec::new(),
                 owed: fault.clone().into(),
                 log: fault.clone().into(),
-                skipped: fault.into(),
+                skipped: fault.clone().into(),
+                reindexes: fault.into(),
             })
         }
         read => Ok(read?),
@@ -46,12 +48,16 @@ pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Re
     let mut records = Vec::new();
     for name in names {
         let path = format!("{OWN_PATH}/{name}");
-        if path != FAILURES_PATH && path != SKIPPED_PATH && !path.starts_with(OWED_PREFIX) {
+        if ![FAILURES_PATH, SKIPPED_PATH, REINDEX_PATH].contains(&&path[..]) && !path.starts_with(OWED_PREFIX)
+        {
             continue;
         }
         match session.get(&path).await? {
             Some(node) if path == FAILURES_PATH => stored.log = Observed::parse(FAILURES_PATH, &node.data),
             Some(node) if path == SKIPPED_PATH => stored.skipped = Observed::parse(SKIPPED_PATH, &node.data),
+            Some(node) if path == REINDEX_PATH => {
+                stored.reindexes = Observed::parse(REINDEX_PATH, &node.data)
+            }
             node => records.extend(node.map(|node| (node.stat.czxid, path, node.data))),
         }
     }
@@ -98,6 +104,23 @@ pub async fn update_skipped(
     updated
         .await?
         .ok_or_else(|| Problem::busy("other clients kept changing the record of skipped replicas"))
+}
+
+/// Updates the record of reindexes.
+///
+/// # Errors
+/// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
+pub async fn update_reindexes(
+    session: &impl ClusterClient,
+    change: impl Fn(&mut Reindexes),
+) -> Result<(), Problem> {
+    let updated = update_own(session, REINDEX_PATH, async |old: Option<ReadNode>| {
+        let before: Reindexes = records::for_update(REINDEX_PATH, old)?.unwrap_or_default();
+        let mut reindexes = before.clone();
+        change(&mut reindexes);
+        Ok::<_, Problem>(((), (reindexes != before).then(|| reindexes.to_bytes())))
+    });
+    updated.await?.ok_or_else(|| super::contended(REINDEX_PATH))
 }
 
 /// Claims the owed steps until [`CLAIM_PATH`] is deleted or the session ends. Returns whether this session holds the

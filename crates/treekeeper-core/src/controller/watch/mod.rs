@@ -3,12 +3,14 @@
 //!
 //! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
 
+mod count_timer;
 mod response;
 mod timer;
 mod undone;
 
 use std::time::Duration;
 
+use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{ClusterVersion, Observed, Revision, Zxid};
 use treekeeper_sync::gate::PastSync;
@@ -90,7 +92,11 @@ impl<'a, S: Service> Watch<'a, S> {
         let is_responding = seen.ledger.current_verdict().is_some_and(Verdict::is_responding);
         let can_run = self.settings.has_steps && !is_responding;
         if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
-            return self.judge(connection, seen).await;
+            let watched = self.judge(connection, seen).await?;
+            return Ok(WatchState {
+                retried: Box::pin(self.check_reindexes(session, &stored)).await?,
+                ..watched
+            });
         }
 
         // A commit cannot pass while steps are owed, so they run before the check.
@@ -102,6 +108,10 @@ impl<'a, S: Service> Watch<'a, S> {
             cancel: self.cancel,
         };
         let retried = Box::pin(steps.retry(&stored)).await?.map(Box::new);
+        let stored = self
+            .unless(async { Ok(follow_ups::read(session, None).await?) })
+            .await?;
+        let retried = retried.or(Box::pin(self.check_reindexes(session, &stored)).await?);
 
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         let watched = self.judge(connection, seen).await?;
@@ -110,6 +120,35 @@ impl<'a, S: Service> Watch<'a, S> {
             retried,
             ..watched
         })
+    }
+
+    /// Checks the reindexes if that is due, and returns the receipt of a check that has reloaded a collection.
+    async fn check_reindexes(
+        &self,
+        session: &Session<S>,
+        stored: &FollowUps,
+    ) -> Result<Option<Box<Receipt>>, Problem> {
+        let runtime = self.service.runtime();
+        let reindexes = if self.settings.has_steps {
+            stored.known_reindexes()
+        } else {
+            &[]
+        };
+        if !self.timer.counts.is_due(reindexes, runtime) {
+            return Ok(None);
+        }
+
+        let steps = Steps {
+            service: self.service,
+            session,
+            updates: &S::unread_updates(),
+            cancel: self.cancel,
+        };
+        let began = runtime.now();
+        let mut receipt = Box::<Receipt>::default();
+        self.unless(steps.check_reindexes(stored, &mut receipt)).await?;
+        self.timer.counts.note(runtime.since(began), runtime);
+        Ok(Some(receipt).filter(|it| !it.follow_up.reloaded.is_empty()))
     }
 
     /// Concludes a command's deployment: responds to a refusal, or passes a commit that only waited for its hosts.

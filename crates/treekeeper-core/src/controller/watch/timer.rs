@@ -9,12 +9,16 @@ use std::time::Duration;
 use jiff::Timestamp;
 use treekeeper_sync::reconciler::Moment;
 
+use super::count_timer::CountTimer;
 use crate::controller::runtime::Runtime;
 use crate::promotion::Ledger;
 
 /// A watcher's memory of the last check. It must outlast the steps of a watch.
 #[derive(Debug, Default)]
-pub struct CheckTimer(Mutex<Option<Sighting>>);
+pub struct CheckTimer {
+    sighting: Mutex<Option<Sighting>>,
+    pub counts: CountTimer,
+}
 
 /// The first reading of a check.
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +65,6 @@ impl CheckTimer {
 
     fn lock(&self) -> MutexGuard<'_, Option<Sighting>> {
         // No thread panics while holding the lock.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sighting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

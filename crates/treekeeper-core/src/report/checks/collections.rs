@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::printable;
+use treekeeper_model::reindex::DocumentCount;
+use treekeeper_model::{printable, thousands};
 use treekeeper_sync::solr::{Collection, DeclaredCollection};
 
 use crate::report::output::table::table;
+use crate::status::ReindexReport;
 
 /// The collections of a cluster.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -33,6 +35,9 @@ pub struct CollectionRow {
     pub replicas: usize,
     pub active_replicas: usize,
     pub aliases: Vec<String>,
+    /// The reindex that is owed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reindex: Option<ReindexReport>,
 }
 
 /// How a collection compares with its declaration. Sizes are not compared.
@@ -81,9 +86,10 @@ impl CollectionRow {
             configset: live.configset.clone(),
             declared_configset: declared.map(|it| it.configset.clone()),
             shards: live.shards.len(),
-            replicas: live.shards.iter().map(Vec::len).sum(),
+            replicas: live.shards.values().map(Vec::len).sum(),
             active_replicas,
             aliases: own.map(|(alias, _)| alias.clone()).collect(),
+            reindex: None,
         }
     }
 
@@ -102,6 +108,7 @@ impl CollectionRow {
             replicas: 0,
             active_replicas: 0,
             aliases: Vec::new(),
+            reindex: None,
         }
     }
 
@@ -135,8 +142,18 @@ impl CollectionsReport {
         if self.collections.is_empty() {
             return "No collections exist, and no deployed commit declares any.\n".to_owned();
         }
-        let mut rows =
-            vec![["COLLECTION", "STATE", "CONFIGSET", "SHARDS", "ACTIVE", "ALIASES"].map(str::to_owned)];
+        let mut rows = vec![
+            [
+                "COLLECTION",
+                "STATE",
+                "CONFIGSET",
+                "SHARDS",
+                "ACTIVE",
+                "ALIASES",
+                "REINDEX",
+            ]
+            .map(str::to_owned),
+        ];
         for row in &self.collections {
             let cells = [
                 row.name.clone(),
@@ -145,8 +162,18 @@ impl CollectionsReport {
                 row.shards.to_string(),
                 format!("{}/{}", row.active_replicas, row.replicas),
                 row.aliases.join(", "),
+                match row.reindex.as_ref().map(|reindex| reindex.documents) {
+                    Some(Some(DocumentCount { old, total })) => {
+                        format!("{} of {} old", thousands(old), thousands(total))
+                    }
+                    Some(None) => "owed".to_owned(),
+                    None => String::new(),
+                },
             ];
             rows.push(cells);
+        }
+        if self.collections.iter().all(|row| row.reindex.is_none()) {
+            return table(rows.into_iter().map(|[cells @ .., _]| cells).collect::<Vec<_>>());
         }
         table(rows)
     }

@@ -5,6 +5,7 @@ use treekeeper_model::cluster::ROLLOUT_PATH;
 use treekeeper_model::code::Code;
 use treekeeper_model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::reindex::REINDEX_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::skipped::SKIPPED_PATH;
@@ -154,6 +155,9 @@ impl From<&RecordFault> for Problem {
             ),
             SKIPPED_PATH => {
                 format!("delete {SKIPPED_PATH}, then reload the collections once all replicas are active")
+            }
+            REINDEX_PATH => {
+                format!("delete {REINDEX_PATH}; the cluster then loses its record of owed reindexes")
             }
             FAILURES_PATH => {
                 format!("delete {FAILURES_PATH}; the cluster then loses its record of failed reloads")

@@ -334,13 +334,16 @@ fn detail(status: &ClusterStatus) -> Phrase {
     shown.dedup_by_key(|condition| condition.state());
     shown.retain(|condition| match condition.state() {
         Is::Ok => false,
-        Is::Failed | Is::Suspect | Is::Pinned | Is::Paused | Is::Unknown => true,
+        Is::Failed | Is::Suspect | Is::Pinned | Is::Paused | Is::Reindex | Is::Unknown => true,
         state => state == status.state() || condition.kind() == Kind::StopDue,
     });
 
     let message = |condition: &Condition| match (condition, status.hold_origin(condition)) {
         (Condition::Stopped(_) | Condition::HostsPaused | Condition::SyncsPaused(_), Some(origin)) => {
             phrase!("{} {}", condition.message(), origin)
+        }
+        (Condition::ReindexOwed(_), _) if status.reindexes().len() == 1 => {
+            phrase!("a reindex is owed for {}", status.reindexes()[0].message)
         }
         _ => condition.message(),
     };

@@ -152,6 +152,7 @@ impl ClusterStatus {
             Is::HostsAbsent(_) => ("Hosts are offline", None),
             Is::HostsHolding { .. } => ("Hosts are holding their version", message),
             Is::HostsConverging | Is::BlockedByHosts(_) => ("Hosts have not converged", None),
+            Is::ReindexOwed(_) => ("A reindex is owed", None),
             Is::Reloading(_) => ("A reload is running", message),
             Is::Watching(_) => ("The deployed commit is being watched", None),
             Is::Observing => ("The tree is being compared", None),

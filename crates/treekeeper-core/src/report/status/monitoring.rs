@@ -68,6 +68,7 @@ impl ClusterStatus {
                 Level::Warning,
                 &self.known.unread().unwrap_or(health.message.into()),
             ),
+            (_, Some(HealthReason::Reindex)) => found.with_problem(Level::Warning, &health.message),
             _ => found,
         };
         if let Some(suspect) = self.find(Kind::Suspect) {

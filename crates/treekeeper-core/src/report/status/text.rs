@@ -17,6 +17,8 @@ use crate::status::{ClusterStatus, Condition, HealthReason, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;
+/// The most owed reindexes that the text names.
+const REINDEXES_SHOWN_MAX: usize = 5;
 /// The age from which a daemon's reading is stale.
 const STALE_AFTER: SignedDuration = SignedDuration::from_mins(2);
 /// The width of the column of labels.
@@ -35,6 +37,7 @@ impl ClusterStatus {
             .chain(self.target())
             .chain(self.known.pending_release())
             .chain(of_incident)
+            .chain(self.reindexes().iter().filter_map(|it| it.commit.as_ref()))
             .chain(self.failed_change().and_then(FailedChange::only_commit))
             .chain(self.verdict().map(|verdict| &verdict.commit))
             .map(ToString::to_string)
@@ -49,6 +52,7 @@ impl ClusterStatus {
             lines.extend(failed.map(|line| ("failed", line.into())));
             lines.push(("cause", cause));
         }
+        lines.extend(self.reindex_lines(subjects, rows));
         lines.extend(self.hold_lines(reader, rows));
         lines.extend(self.daemon_note().map(|note| ("daemon", reader.complete(&note))));
 
@@ -74,7 +78,12 @@ impl ClusterStatus {
             ) && !self.has(Kind::BlockedByStop),
             !matches!(
                 health.reason,
-                None | Some(HealthReason::Stopped | HealthReason::Paused | HealthReason::Converging)
+                None | Some(
+                    HealthReason::Stopped
+                        | HealthReason::Paused
+                        | HealthReason::Converging
+                        | HealthReason::Reindex
+                )
             ),
         ];
         let parts = [
@@ -120,6 +129,25 @@ impl ClusterStatus {
                 .filter_map(|(name, line)| Some(row(name, &shown(line)?))),
         );
         text
+    }
+
+    /// Returns a row for each owed reindex that is shown, and one that counts the others.
+    fn reindex_lines(&self, subjects: &Subjects, rows: Rows) -> Vec<Row> {
+        let all = self.reindexes();
+        let shown = match rows {
+            Rows::Notable => all.len().min(REINDEXES_SHOWN_MAX),
+            Rows::All => all.len(),
+        };
+        let mut lines = Vec::from_iter(
+            all[..shown]
+                .iter()
+                .map(|it| ("reindex", subjects.added_to(&it.message))),
+        );
+        if shown < all.len() {
+            let others = counted(all.len() - shown, "other collection");
+            lines.push(("reindex", phrase!("{}; -v shows all", others)));
+        }
+        lines
     }
 
     /// Returns a row for each step that is shown, and one that counts the others.

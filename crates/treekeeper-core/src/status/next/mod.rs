@@ -268,6 +268,7 @@ impl Situation<'_> {
                 vec![Step::inspect("preview the next sync", Subject::Plan)]
             }
             Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
+            Is::ReindexOwed(collections) => Vec::from_iter(self.for_reindex(collections)),
             Is::ReloadDelayed(_) | Is::Reloading(_) | Is::Watching(_) | Is::Overdue(_) => {
                 Vec::from_iter(self.until_verdict(condition.kind()))
             }

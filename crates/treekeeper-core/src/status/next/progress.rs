@@ -1,7 +1,8 @@
 //! The next steps that deploy a commit, finish its sync, or wait for its verdict.
 
-use treekeeper_model::ClusterVersion;
 use treekeeper_model::Revision;
+use treekeeper_model::reindex::HOW_TO_REINDEX;
+use treekeeper_model::{ClusterVersion, NAMED_MAX, listed, printable};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
 use treekeeper_sync::operation::Receipt;
@@ -181,6 +182,24 @@ impl Situation<'_> {
             ),
         };
         Some(self.awaited(wait, sync))
+    }
+
+    /// Returns the step for the owed reindexes, unless Solr has yet to load the schema.
+    pub(super) fn for_reindex(&self, collections: &[String]) -> Option<Step> {
+        if self.has(Kind::Reloading) || self.has(Kind::ReloadDelayed) {
+            return None;
+        }
+        let names = listed(collections, NAMED_MAX);
+        let then = if self.has(Kind::NoDaemon) {
+            "; the next sync checks the result"
+        } else {
+            ""
+        };
+        let text = format!(
+            "reindex {} from your source data: {HOW_TO_REINDEX}{then}",
+            printable(&names)
+        );
+        Some(Step::new(Decide, text))
     }
 
     /// Returns the wait for a daemon's work, or the sync that does it if there is no daemon.

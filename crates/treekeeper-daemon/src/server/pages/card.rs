@@ -5,7 +5,7 @@
 use treekeeper_core::report::fleet::{ClusterReport, StageReport};
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::Quotations;
-use treekeeper_core::status::{ClusterStatus, Condition, Kind, State};
+use treekeeper_core::status::{ClusterStatus, Condition, Kind, ReindexReport, State};
 use treekeeper_model::{Phrase, Revision, counted, phrase};
 use treekeeper_sync::action::Step;
 
@@ -43,6 +43,7 @@ pub(super) struct Row {
     pub(super) cause: Option<Phrase>,
     /// The stop that other clusters store for them, unless that is the cause.
     pub(super) stored_stop: Option<Phrase>,
+    pub(super) reindexes: Vec<ReindexReport>,
     step: Option<Step>,
     pub(super) button: Option<Offer>,
     /// The role that the step needs, if the caller lacks it.
@@ -148,6 +149,7 @@ impl Row {
             .filter(|stop| Some(stop) != cause.as_ref());
         Row {
             stored_stop: stored_stop.map(Phrase::capitalized),
+            reindexes: status.reindexes().iter().take(SHOWN_MAX).cloned().collect(),
             needs: None,
             names: vec![cluster.name.clone()],
             state: status.state(),
@@ -169,6 +171,7 @@ impl Row {
                 commit,
                 row.cause.as_ref().map(sentences::timeless),
                 row.stored_stop.is_some(),
+                row.reindexes.clone(),
                 row.step(),
             )
         };

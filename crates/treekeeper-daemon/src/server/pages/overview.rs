@@ -13,7 +13,7 @@ use treekeeper_core::report::hosts::RolloutReport;
 use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD, HoldRow, Quotations};
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
-use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind};
+use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, ReindexReport};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_sync::operation::Timestamp;
@@ -63,6 +63,7 @@ struct Overview {
 
     incident: Option<Incident>,
     steps: Vec<StepView>,
+    reindexes: Vec<ReindexReport>,
     busy: Option<Busy>,
     branch: Option<String>,
     /// When the branch was last fetched.
@@ -312,6 +313,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         forms: Vec::new(),
         incident: None,
         steps: Vec::new(),
+        reindexes: report.reindexes().iter().take(super::ROWS_MAX).cloned().collect(),
         busy: report.known.busy.clone(),
         branch: report
             .branch()

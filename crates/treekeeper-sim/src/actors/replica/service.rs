@@ -586,6 +586,17 @@ impl controller::Service for Service {
         result
     }
 
+    async fn check_reindexes(
+        &self,
+        _: &Session,
+        due: &[solr::DueReindex],
+        terms: solr::ReindexTerms,
+        _: &ClusterReading,
+    ) -> solr::ReindexResults {
+        let solr = &*self.scene().solr;
+        solr::check_reindexes(solr, solr, due, terms).await
+    }
+
     async fn run_optional(&self, _: &mut Receipt) -> Vec<(String, Option<String>)> {
         Vec::new()
     }

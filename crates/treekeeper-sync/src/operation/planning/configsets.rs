@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::mem::take;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Allowed, Intent, LiveTree, ZnodePath, printable};
+use treekeeper_model::reindex::HOW_TO_REINDEX;
+use treekeeper_model::{Allowed, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 
 use super::misreadings;
 use crate::gate::Blocker;
@@ -15,8 +16,8 @@ use crate::operation::run::{End, Run};
 use crate::operation::{Failure, Receipt, ValidFiles};
 use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
-    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaFinding, abridged,
-    layout,
+    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaCheck,
+    SchemaFinding, abridged, layout,
 };
 
 /// The result of checking a plan against Solr's collections.
@@ -207,6 +208,20 @@ fn index_query(effect: &PlanEffect) -> Option<IndexQuery> {
     })
 }
 
+/// Adds a configset's breaking changes to its reload. Without one, nothing could end a reindex, so it is only named.
+fn owe_reindex(schema: &SchemaCheck, indexes: &Indexes, effect: &mut PlanEffect, receipt: &mut Receipt) {
+    let changes = schema.breaking_changes(indexes);
+    if let Some(owed) = effect.owed.iter_mut().find(|it| it.configset == schema.configset) {
+        owed.breaking = changes;
+    } else if !changes.is_empty() {
+        let collections = Vec::from_iter(changes.into_iter().flat_map(|change| change.collections));
+        receipt.warn_once(format!(
+            "{} may need a reindex, which only [solr] can track: {HOW_TO_REINDEX}",
+            printable(&listed(&collections, NAMED_MAX))
+        ));
+    }
+}
+
 impl SolrCheck {
     /// Completes the findings with Solr's answer.
     fn new(mut effect: PlanEffect, indexes: Option<&Indexes>, receipt: &mut Receipt) -> SolrCheck {
@@ -231,6 +246,11 @@ impl SolrCheck {
                 for owed in &mut effect.owed {
                     owed.awaits_reindex |= owed.configset == schema.configset;
                 }
+            }
+            if let Some(indexes) = indexes
+                && !findings.iter().any(SchemaFinding::breaks_index)
+            {
+                owe_reindex(&schema, indexes, &mut effect, receipt);
             }
             receipt.schema_findings.extend(findings);
             receipt.note_once(indexes.and_then(|indexes| schema.unchecked_note(indexes)));

@@ -15,15 +15,14 @@ use crate::plan::{Change, Plan};
 impl Assembler<'_> {
     /// Returns the write that records the steps which a plan owes. `place` tells two records of one plan apart.
     pub fn owing(&self, plan: &Plan, place: &str) -> Option<Op> {
-        let mut steps: Vec<FollowUpStep> = self
-            .checked
-            .solr
-            .effect
-            .owed
-            .iter()
-            .cloned()
-            .map(FollowUpStep::Reload)
-            .collect();
+        let kind = self.kind();
+        let mut reloads = self.checked.solr.effect.owed.clone();
+        for change in reloads.iter_mut().flat_map(|reload| &mut reload.breaking) {
+            change.kind = kind;
+            change.commit = self.deployment.map(|it| it.target.revision.clone());
+        }
+        let mut steps = Vec::from_iter(reloads.into_iter().map(FollowUpStep::Reload));
+
         // A hook is an `[[after_sync]]` command. It is owed if the plan writes a znode that it matches.
         let own = self.operation.context.follow_ups.hooks.iter();
         let own = own.map(|hook| (hook.globs(), true));
@@ -50,7 +49,6 @@ impl Assembler<'_> {
         }
 
         let sync_id = &self.operation.context.sync_id;
-        let kind = self.kind();
         let owed = Owed {
             sync_ids: vec![sync_id.clone()],
             kind,

@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
+use treekeeper_model::history::Kind;
+use treekeeper_model::reindex::BreakingChange;
 use treekeeper_model::{Phrase, SecretPaths, SpanKind, ZnodePath, listed, printable};
 
 use super::comparison::Comparison;
 use super::finding::{
     FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange, SchemaFinding,
 };
+use super::formats::WHOLE_SCHEMA;
 use super::index::Indexes;
 use super::load::LoadCheck;
 use super::resources::Resources;
@@ -22,6 +25,8 @@ use crate::solr::xml::{FileSet, path_of};
 
 /// Stands for the labels that would quote decrypted data.
 const ENCRYPTED: &str = "changes that involve an encrypted file";
+/// The most fields that the record of a reindex names, summed over its collections.
+const RECORDED_FIELDS_MAX: usize = 1000;
 
 /// The comparison of two versions of a configset.
 #[derive(Debug)]
@@ -35,6 +40,8 @@ pub struct SchemaCheck {
     pub assumes_index: bool,
     /// Whether an override lifts that refusal.
     pub is_allowed: bool,
+    /// Whether the plan only reverts drift, which Solr may never have loaded.
+    pub is_repair: bool,
     /// The faults for which Solr refuses or misreads the files, if there are any.
     pub load: Option<LoadCheck>,
     /// The handlers of the collections whose configuration or schema has changed, by the files that they name.
@@ -68,6 +75,7 @@ impl SchemaCheck {
             may_block: false,
             assumes_index: false,
             is_allowed: false,
+            is_repair: false,
             load: None,
             handlers: BTreeMap::new(),
             comparisons: Vec::new(),
@@ -207,6 +215,28 @@ impl SchemaCheck {
         }
         findings.extend(self.not_checked());
         findings
+    }
+
+    /// Returns the changes after which collections need a reindex, as those of a plain sync without a commit.
+    pub fn breaking_changes(&self, indexes: &Indexes) -> Vec<BreakingChange> {
+        let mut changes = Vec::new();
+        for comparison in &self.comparisons {
+            let (collections, mut fields) = comparison.broken(&self.users, indexes);
+            fields.retain(|field| !self.is_repair || comparison.changes_form(field));
+            if fields.is_empty() || collections.is_empty() {
+                continue;
+            }
+            if self.is_secret || fields.len() * collections.len() > RECORDED_FIELDS_MAX {
+                fields = [WHOLE_SCHEMA.to_owned()].into();
+            }
+            changes.push(BreakingChange {
+                collections,
+                formats: comparison.old_formats(fields),
+                kind: Kind::Sync,
+                commit: None,
+            });
+        }
+        changes
     }
 
     /// Returns the phrases that stand for these collections, or for any collection if there are none.

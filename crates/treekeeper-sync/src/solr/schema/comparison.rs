@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::reindex::Formats;
+
 use super::definition::Schema;
-use super::field::Family;
+use super::field::{Family, Field};
 use super::finding::{Contradiction, Effect, FindingKind, Holders, SchemaChange};
 use super::form::Form;
+use super::formats::UNIQUE_KEY;
 use super::index::{Index, Indexes};
 use super::resources::Resources;
 use super::unjudged::{self, Parts};
@@ -135,6 +138,54 @@ impl Comparison {
             }
         }
         held
+    }
+
+    /// Returns the collections whose index the new schema breaks or may break, and the fields that do so.
+    pub fn broken(&self, users: &ConfigsetUsers, indexes: &Indexes) -> (BTreeSet<String>, BTreeSet<String>) {
+        let breaks = |change: &SchemaChange| change.effect.kind() == FindingKind::Index && !change.is_assumed;
+        let mut collections = BTreeSet::new();
+        let mut fields = BTreeSet::new();
+        for (change, holders) in self.holders(users, Some(indexes)) {
+            if breaks(&change) && !holders.is_empty() {
+                collections.extend(
+                    holders
+                        .all()
+                        .into_iter()
+                        .filter(|name| holders.users.contains(name)),
+                );
+                fields.insert(match change.effect {
+                    Effect::Duplicates => UNIQUE_KEY.to_owned(),
+                    _ => change.subject,
+                });
+            }
+        }
+
+        // A pattern alone does not tell which definition each of its names had before.
+        for index in collections
+            .iter()
+            .filter_map(|name| indexes.by_collection.get(name))
+        {
+            for (name, forms) in &index.fields {
+                if self
+                    .change_of_held(name, forms)
+                    .is_some_and(|change| breaks(&change))
+                {
+                    fields.insert(name.clone());
+                }
+            }
+        }
+        (collections, fields)
+    }
+
+    /// Returns the formats of these fields in the old schema.
+    pub fn old_formats(&self, fields: BTreeSet<String>) -> Formats {
+        self.old.formats(fields)
+    }
+
+    /// Returns whether segments show the change of a field.
+    pub fn changes_form(&self, field: &str) -> bool {
+        let [old, new] = [&self.old, &self.new].map(|schema| schema.written(field).map(Field::form));
+        old != new
     }
 
     /// Records, for each change, the collections whose indexes hold or may hold affected data.

@@ -2,7 +2,7 @@
 
 /// The form of a field in the index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Form {
+pub(in crate::solr) struct Form {
     pub postings: Postings,
     pub has_norms: bool,
     pub has_term_vectors: bool,
@@ -15,7 +15,7 @@ pub(super) struct Form {
 /// Lucene's index options; each includes the ones before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 #[strum(serialize_all = "lowercase")]
-pub(super) enum Postings {
+pub(in crate::solr) enum Postings {
     #[default]
     None,
     Documents,
@@ -27,7 +27,7 @@ pub(super) enum Postings {
 /// The type of a field's docValues.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 #[strum(serialize_all = "kebab-case")]
-pub(super) enum DocValues {
+pub(in crate::solr) enum DocValues {
     #[default]
     None,
     Numeric,
@@ -83,7 +83,8 @@ impl Form {
         changed.collect::<Vec<_>>().join(", ")
     }
 
-    fn properties(self) -> [(&'static str, String); 5] {
+    /// Returns the name and the value of each structure.
+    pub fn properties(self) -> [(&'static str, String); 5] {
         let points = match (self.point_dimensions, self.point_bytes) {
             (0, _) => "none".to_owned(),
             (1, bytes) => format!("{bytes} bytes"),

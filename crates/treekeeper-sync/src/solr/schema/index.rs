@@ -47,7 +47,7 @@ pub struct Indexes {
 
 /// The segments of the leaders of one collection.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Index {
+pub(in crate::solr) struct Index {
     /// The forms of each field; `None` stands for flags that are not understood.
     pub fields: BTreeMap<String, BTreeSet<Option<Form>>>,
     pub has_segments: bool,
@@ -125,6 +125,12 @@ impl Indexes {
             is_solr_unconfigured: true,
             ..Indexes::default()
         }
+    }
+
+    /// Returns the index of one collection.
+    pub(in crate::solr) fn take(mut self, collection: &str) -> Index {
+        let unasked = || Index::unknown("Solr was not queried".to_owned());
+        self.by_collection.remove(collection).unwrap_or_else(unasked)
     }
 
     /// Returns whether Solr has listed all segments.

@@ -15,6 +15,7 @@ mod definition;
 mod field;
 mod finding;
 mod form;
+mod formats;
 mod index;
 mod load;
 mod parameters;
@@ -27,6 +28,7 @@ mod validate;
 
 pub use check::SchemaCheck;
 pub use finding::{FindingKind, SchemaFinding, abridged};
+pub(super) use formats::{LiveSchema, may_hide, outdated};
 pub use index::{IndexQuery, Indexes, read_indexes};
 pub use load::LoadCheck;
 pub use validate::contradictions;

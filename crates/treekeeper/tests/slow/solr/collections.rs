@@ -7,6 +7,8 @@ use std::process::Command;
 use treekeeper_testkit::launcher::free_ports;
 
 use super::ROOT;
+use treekeeper_testkit::waiting::wait;
+
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
 use crate::support::fixture::Fixture;
@@ -322,6 +324,17 @@ fn declared_reindex_is_allowed_once_in_the_script_and_both_stages() {
         form.contains("allowed by the commit") && form.contains("OPS-12"),
         "{form}"
     );
+    assert!(
+        form.contains("stage dev has not finished its reindex of products in dev-1"),
+        "{form}"
+    );
+    let (_, pipeline) = crate::support::requests::request(&address, "GET / HTTP/1.1\r\nHost: localhost", "");
+    assert!(pipeline.contains("<progress value=\"0\" max=\"1\""), "{pipeline}");
+    nodes[0].ask("products/update?commit=true", r#"{"delete":{"query":"*:*"}}"#);
+    wait("the end of the reindex", || {
+        let said = fixture.run(&format!("approve prod {declared} --dry-run")).stderr;
+        said.contains("the earlier stages no longer owe a reindex")
+    });
     fixture.run(&format!("approve prod {declared} --yes")).expect(0);
     fixture.wait_for_verdict("prod-1", &declared, "passed");
 

@@ -45,6 +45,8 @@ pub struct Node {
     pub loaded: BTreeMap<String, String>,
     /// The flags of the fields in the one segment of each collection.
     pub fields: BTreeMap<&'static str, &'static str>,
+    /// The `_version_` of each document of `shop`.
+    pub documents: Vec<u64>,
     /// The head of every request.
     pub requests: Vec<String>,
     /// The response to the last asynchronous request.
@@ -273,6 +275,7 @@ impl Node {
                         .to_string(),
                 )
             }
+            _ if target.contains("_version_") => self.count(target),
             // A loaded configuration chooses the status of queries with `responds='NNN'`.
             _ if target.starts_with("/solr/shop/select?") => {
                 let chosen = self
@@ -286,6 +289,26 @@ impl Node {
             }
             _ => (404, String::new()),
         }
+    }
+
+    /// Responds to a query for all documents, or for a range of versions.
+    fn count(&self, target: &str) -> (u16, String) {
+        let query = target.split_once('?').unwrap().1;
+        let parameters: BTreeMap<_, _> = form_urlencoded::parse(query.as_bytes()).collect();
+        let range = parameters["fq"]
+            .trim_start_matches("_version_:[")
+            .trim_end_matches(']');
+        let (low, high) = range.split_once(" TO ").map_or((0, u64::MAX), |(low, high)| {
+            (low.parse().unwrap(), high.parse().unwrap())
+        });
+        let found = Vec::from_iter(self.documents.iter().filter(|it| (low..=high).contains(*it)));
+        let newest = Vec::from_iter(found.iter().max().map(|version| json!({"_version_": version})));
+        let response = json!({
+            "responseHeader": {"status": 0, "params": parameters},
+            "shards.info": {format!("http://127.0.0.1:8983/solr/{}/", core("shop")): {}},
+            "response": {"numFound": found.len(), "docs": newest},
+        });
+        (200, response.to_string())
     }
 
     fn load(&mut self, name: &str, session: &OtherClient) -> bool {

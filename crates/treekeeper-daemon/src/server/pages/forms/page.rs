@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use sha2::{Digest, Sha256};
 use treekeeper_app::Problem;
-use treekeeper_app::promotion::grant::warnings;
+use treekeeper_app::promotion::grant::{reindex_note, warnings};
 use treekeeper_app::service::{Answer, new_action_id};
 use treekeeper_model::{CommandLine, Phrase, Revision, hex, phrase, shell_word};
 use treekeeper_sync::action::{Action, ActionKind, ActionRequest};
@@ -55,6 +55,8 @@ struct FormPage<'a> {
     scopes: Vec<(String, String)>,
     lifted: Vec<Phrase>,
     warnings: Vec<Phrase>,
+    /// That the earlier stages have finished a reindex.
+    reindex_note: Option<String>,
     /// The effects of the overrides, which the user must confirm.
     consequences: Vec<&'static str>,
     /// Whether any cluster would accept the action.
@@ -150,6 +152,10 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
                 .map(|it| (&it.cluster.name[..], it.lifted.clone())),
         ),
         warnings: all_warnings(draft, previews).await,
+        reindex_note: draft
+            .on_commit
+            .as_ref()
+            .and_then(|request| reindex_note(request, &draft.facts)),
         consequences: consequences(previews),
         is_possible: !bound.is_empty() || !action.is_some_and(Action::takes_lock),
         command: request

@@ -7,7 +7,7 @@ use super::unreadable_hosts::{hide, reveal};
 use crate::support::fixture::Fixture;
 use crate::support::requests::{get, state};
 
-const RECORDS: [&str; 11] = [
+const RECORDS: [&str; 12] = [
     "/treekeeper/rollout",
     "/treekeeper/state",
     "/treekeeper/roots",
@@ -18,6 +18,7 @@ const RECORDS: [&str; 11] = [
     "/treekeeper/follow-up-owed-1",
     "/treekeeper/follow-up-failures",
     "/treekeeper/follow-up-skipped",
+    "/treekeeper/follow-up-reindex",
     "/treekeeper/heals",
 ];
 

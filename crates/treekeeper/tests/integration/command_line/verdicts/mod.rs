@@ -12,6 +12,7 @@ mod solr_collections;
 mod solr_faults;
 mod solr_files;
 pub(super) mod solr_owed;
+mod solr_reindex;
 mod solr_schema;
 mod solr_skipped;
 mod waiting;

@@ -17,7 +17,7 @@ fn schema(kind: &str) -> String {
     )
 }
 
-fn commit_schema(shop: &Shop, kind: &str, handler: &str) -> String {
+pub(super) fn commit_schema(shop: &Shop, kind: &str, handler: &str) -> String {
     let config = format!(
         "<config><requestHandler name='/select' class='solr.SearchHandler'>{handler}</requestHandler>\
          <requestHandler name='/../logs/select' class='solr.SearchHandler'/></config>"
@@ -37,16 +37,17 @@ fn commit_schema(shop: &Shop, kind: &str, handler: &str) -> String {
 }
 
 /// Returns a Solr whose index holds `price` as an integer.
-fn indexed() -> Shop {
+pub(super) fn indexed() -> Shop {
     let shop = Shop::new("");
     commit_schema(&shop, "Int", "");
     shop.run("sync").expect(0);
     shop.node().fields.insert("price", "------------:1:1:4");
+    shop.node().documents = vec![10, 20, 30];
     shop.node().requests.clear();
     shop
 }
 
-fn requests(shop: &Shop, word: &str) -> usize {
+pub(super) fn requests(shop: &Shop, word: &str) -> usize {
     shop.node()
         .requests
         .iter()
@@ -337,10 +338,7 @@ fn allow_reindex_tolerates_only_server_errors_after_a_breaking_change() {
         let shop = indexed();
         commit_schema(&shop, kind, &format!("<x responds='{status}'/>"));
         shop.run("sync --allow-reindex shop").expect(exit);
-        assert_eq!(
-            shop.said("status", 0).contains("reindex the collection"),
-            exit == 0
-        );
+        assert_eq!(shop.said("status", 0).contains("state     reindex"), exit == 0);
     }
 }
 

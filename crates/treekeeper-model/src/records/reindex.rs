@@ -1,0 +1,176 @@
+//! The record of the Solr collections whose documents were indexed under a schema that they no longer have.
+//!
+//! A document's `_version_` grows with time, so the highest version of each shard at a reload separates the documents
+//! of one schema from those of the next. Unlike an owed reload, this record never blocks a commit.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::history::Kind;
+use crate::{Phrase, Revision, ZnodePath, phrase, printable, thousands};
+
+/// The znode of [`Reindexes`].
+pub const REINDEX_PATH: &str = "/treekeeper/follow-up-reindex";
+
+/// The steps of a reindex in place.
+pub const HOW_TO_REINDEX: &str = "delete all documents, reload the collection, and index them again";
+
+/// A digest of how a schema indexes each of some fields; it is empty for a field that the schema lacks.
+pub type Formats = BTreeMap<String, String>;
+
+/// The highest `_version_` of each shard.
+pub type Marks = BTreeMap<String, u64>;
+
+/// A write that changes fields which some collections hold, or may hold.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BreakingChange {
+    pub collections: BTreeSet<String>,
+    /// The formats before the write.
+    pub formats: Formats,
+    pub kind: Kind,
+    /// The commit that the write deploys.
+    pub commit: Option<Revision>,
+}
+
+/// The reindexes of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reindexes {
+    /// Sorted by collection.
+    pub collections: Vec<Reindex>,
+}
+
+/// The reindex of one collection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reindex {
+    pub collection: String,
+    pub configset: ZnodePath,
+    /// The kind and the commit of the last breaking change.
+    pub kind: Kind,
+    pub commit: Option<Revision>,
+    /// The formats of the documents after the last batch.
+    pub formats: Formats,
+    /// Oldest first.
+    pub batches: Vec<Batch>,
+    /// The reloads since the schema was last compared with `formats`.
+    pub reloads: u32,
+    /// The search handler that counts the documents.
+    pub handler: Option<String>,
+    pub count: Option<DocumentCount>,
+    /// The most documents that were counted.
+    pub documents_max: u64,
+    /// Why the last attempt could not count the documents or end the reindex; safe to print.
+    pub obstacle: Option<String>,
+    /// Set once nothing is owed, while the emptied collection of a watched commit fills again: when it last grew.
+    pub refilled_at: Option<Timestamp>,
+}
+
+/// The documents that were indexed under one schema: those after the batch before, up to the marks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    pub formats: Formats,
+    pub marks: Marks,
+}
+
+/// The progress of a reindex.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DocumentCount {
+    /// The documents that were indexed under another schema.
+    pub old: u64,
+    pub total: u64,
+}
+
+impl DocumentCount {
+    /// Returns the number of documents that were indexed under the current schema.
+    pub fn current(self) -> u64 {
+        self.total.saturating_sub(self.old)
+    }
+}
+
+impl Reindexes {
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
+    }
+
+    /// Records an attempt at the reload of a configset, which loads these changes. A repetition does no harm.
+    pub fn note_reload(&mut self, configset: &ZnodePath, changes: &[BreakingChange]) {
+        for change in changes {
+            for name in &change.collections {
+                self.open(configset, name, change);
+            }
+        }
+        for reindex in &mut self.collections {
+            if reindex.configset == *configset {
+                reindex.reloads = reindex.reloads.saturating_add(1);
+                reindex.obstacle = None;
+            }
+        }
+    }
+
+    fn open(&mut self, configset: &ZnodePath, collection: &str, change: &BreakingChange) {
+        let is_same =
+            |it: &Reindex| it.collection == collection && it.configset.parent() == configset.parent();
+        let older = self.collections.extract_if(.., |it| is_same(it)).last();
+        let (mut formats, mut batches) = older
+            .filter(Reindex::is_owed)
+            .map(|older| (older.formats, older.batches))
+            .unwrap_or_default();
+
+        // A field that is new to the record had its old format in every batch.
+        for known in batches.iter_mut().map(|it| &mut it.formats).chain([&mut formats]) {
+            for (field, format) in &change.formats {
+                known.entry(field.clone()).or_insert_with(|| format.clone());
+            }
+        }
+        self.collections.push(Reindex {
+            collection: collection.to_owned(),
+            configset: configset.clone(),
+            kind: change.kind,
+            commit: change.commit.clone(),
+            formats,
+            batches,
+            reloads: 0,
+            handler: None,
+            count: None,
+            documents_max: 0,
+            obstacle: None,
+            refilled_at: None,
+        });
+        self.collections
+            .sort_by(|one, other| one.collection.cmp(&other.collection));
+    }
+}
+
+impl Reindex {
+    /// Returns whether the collection is not known to be free of old documents.
+    pub fn is_owed(&self) -> bool {
+        self.refilled_at.is_none()
+    }
+
+    /// Describes the progress, such as `products: 12,400 of 50,000 documents predate COMMIT`; safe to print.
+    pub fn sentence(&self) -> Phrase {
+        let change = match (&self.commit, self.kind) {
+            (Some(commit), Kind::Sync | Kind::Forced) => phrase!("{}", commit),
+            (Some(commit), Kind::Rollback) => phrase!("the rollback to {}", commit),
+            (_, Kind::Restore) => "the restore of its schema".into(),
+            _ => "the last change of its schema".into(),
+        };
+        let progress = match self.count {
+            Some(DocumentCount { old, total }) => {
+                phrase!(
+                    "{} of {} documents predate {}",
+                    thousands(old),
+                    thousands(total),
+                    change
+                )
+            }
+            None => phrase!("documents may predate {}", change),
+        };
+        let obstacle = self.obstacle.as_ref().map(|why| phrase!("; {}", why));
+        let name = printable(&self.collection);
+        phrase!("{}: {}{}", name, progress, obstacle.unwrap_or_default())
+    }
+}

@@ -1,0 +1,266 @@
+//! The check of the owed reindexes: counts the old documents, and reloads a collection once they are gone.
+
+mod documents;
+
+use jiff::{SignedDuration, Timestamp};
+use treekeeper_model::follow_up::{Reload, StepResult};
+use treekeeper_model::reindex::{Batch, DocumentCount, Formats, Marks, Reindex};
+use treekeeper_model::skipped::ReplicaChanges;
+
+use self::documents::{Documents, Uncounted};
+use super::api::{Configsets, Nodes};
+use super::cloud::{Collection, SolrCloud};
+use super::reload::reload;
+use super::schema::{IndexQuery, LiveSchema, may_hide, outdated, read_indexes};
+
+/// How long a collection that is filling again may keep its size before it counts as full.
+const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(1);
+
+/// A reindex to check.
+pub struct DueReindex {
+    pub reindex: Reindex,
+    /// Whether the health checks that judge its commit still run.
+    pub is_watched: bool,
+}
+
+/// The circumstances of a check.
+#[derive(Clone, Copy)]
+pub struct ReindexTerms {
+    pub may_reload: bool,
+    pub now: Timestamp,
+}
+
+/// The result of a check.
+#[derive(Debug, Default)]
+pub struct ReindexResults {
+    /// Each reindex as it was, and as it is now; `None` if its record ends.
+    pub changes: Vec<(Reindex, Option<Reindex>)>,
+    /// The collections that were reloaded, and the effect of each reload on the skipped replicas.
+    pub reloads: Vec<(String, ReplicaChanges)>,
+}
+
+/// Checks the reindexes, one collection at a time.
+pub async fn check_reindexes(
+    solr: &impl Nodes,
+    configsets: &impl Configsets,
+    due: &[DueReindex],
+    terms: ReindexTerms,
+) -> ReindexResults {
+    let reloads = Vec::from_iter(due.iter().map(|it| Reload::new(it.reindex.configset.clone())));
+    let clouds = configsets.clouds(&Vec::from_iter(&reloads)).await;
+    let mut silence = clouds.as_ref().err().cloned();
+    let mut results = ReindexResults::default();
+
+    for DueReindex { reindex, is_watched } in due {
+        // Without its configset, there is no cloud, and no collection either.
+        let absent = SolrCloud::default();
+        let cloud = clouds.iter().find_map(|all| all.get(&reindex.configset));
+        let cloud = cloud.unwrap_or(&absent);
+        let collection = cloud.collections.iter().find(|it| it.name == reindex.collection);
+
+        let mut next = reindex.clone();
+        next.obstacle = None;
+        let goes_on = match (collection, &silence) {
+            _ if !reindex.is_owed() && !is_watched => Ok(false),
+            (None, _) if clouds.is_ok() && cloud.unknown.is_empty() => Ok(false),
+            (_, Some(why)) => Err(Uncounted::Silent(why.clone())),
+            (None, None) => Err(Uncounted::Refused(
+                "the collection's state cannot be read".to_owned(),
+            )),
+            (Some(collection), None) => {
+                let check = Check {
+                    solr,
+                    configsets,
+                    cloud,
+                    collection,
+                    terms,
+                };
+                check.run(&mut next, *is_watched, &mut results).await
+            }
+        };
+
+        if let Err(Uncounted::Silent(why)) = &goes_on {
+            silence = Some(why.clone());
+        }
+        let goes_on = goes_on.unwrap_or_else(|(Uncounted::Silent(why) | Uncounted::Refused(why))| {
+            next.obstacle = Some(format!("the progress is unknown: {why}"));
+            next.is_owed() || has_just_grown(&next, terms.now)
+        });
+        results.changes.push((reindex.clone(), goes_on.then_some(next)));
+    }
+    results
+}
+
+fn has_just_grown(reindex: &Reindex, now: Timestamp) -> bool {
+    let age = reindex.refilled_at.map(|at| now.duration_since(at));
+    age.is_some_and(|age| age.abs() < REFILL_PAUSE_MAX)
+}
+
+/// The check of one collection.
+struct Check<'a, N, C> {
+    solr: &'a N,
+    configsets: &'a C,
+    cloud: &'a SolrCloud,
+    collection: &'a Collection,
+    terms: ReindexTerms,
+}
+
+impl<N: Nodes, C: Configsets> Check<'_, N, C> {
+    /// Updates a reindex, and returns whether its record stays.
+    async fn run(
+        &self,
+        reindex: &mut Reindex,
+        is_watched: bool,
+        results: &mut ReindexResults,
+    ) -> Result<bool, Uncounted> {
+        if reindex.is_owed() {
+            if !self.is_clean(reindex).await? || !self.reload(reindex, results).await {
+                return Ok(true);
+            }
+            reindex.refilled_at = Some(self.terms.now);
+        }
+
+        // Until the collection is full again, a failed health check says nothing about the commit.
+        let Some(documents) = self.documents(reindex).filter(|_| is_watched) else {
+            return Ok(false);
+        };
+        let total = documents.total().await?;
+        if reindex.count.is_none_or(|count| count.total != total) {
+            reindex.refilled_at = Some(self.terms.now);
+        }
+        reindex.count = Some(DocumentCount { old: 0, total });
+        Ok(total < reindex.documents_max && (total == 0 || has_just_grown(reindex, self.terms.now)))
+    }
+
+    /// Updates the count, and returns whether the index is known to hold nothing from another schema.
+    async fn is_clean(&self, reindex: &mut Reindex) -> Result<bool, Uncounted> {
+        if reindex.configset.name() != self.collection.configset {
+            let configs = SolrCloud::root_of(&reindex.configset).join("configs");
+            let moved = format!("{}/{}", configs.as_str(), self.collection.configset);
+            reindex.configset = treekeeper_model::ZnodePath::parse_live(&moved)
+                .map_err(|_| Uncounted::Refused("the name of its configset is invalid".to_owned()))?;
+            reindex.reloads = reindex.reloads.saturating_add(1);
+        }
+
+        // Most checks end here, without reading the schema or the segments.
+        if reindex.reloads == 0
+            && let Some(documents) = self.documents(reindex)
+        {
+            match count(&documents, reindex).await {
+                Ok(0) | Err(Uncounted::Refused(_)) => {}
+                old => return old.map(|_| false),
+            }
+        }
+
+        let unreadable = || Uncounted::Refused("the schema cannot be read".to_owned());
+        let files = self.configsets.files(&reindex.configset).await;
+        let schema = LiveSchema::of(files.ok_or_else(unreadable)?, &self.collection.own_files);
+        let formats = schema.formats(&reindex.formats).ok_or_else(unreadable)?;
+        let old = self.mark_and_count(reindex, &schema, &formats).await;
+        if let Err(Uncounted::Silent(why)) = old {
+            return Err(Uncounted::Silent(why));
+        }
+
+        let query = IndexQuery {
+            collections: [self.collection.name.clone()].into(),
+            ..IndexQuery::default()
+        };
+        let index = read_indexes(self.solr, &query).await.take(&self.collection.name);
+        let is_contradicted = schema.is_contradicted(&index, &formats);
+        // The segments alone can be evidence, for example if the documents were replaced before the first count.
+        let batches = reindex.batches.iter().map(|batch| &batch.formats);
+        let may_be_hidden = batches
+            .chain([&reindex.formats])
+            .any(|earlier| may_hide(&index, earlier, &formats));
+        if index.gap.is_none() && !is_contradicted && !may_be_hidden {
+            return Ok(true);
+        }
+
+        match (old?, index.gap) {
+            (0, _) if is_contradicted => {
+                let why = "segments still hold a field in its old form, until all documents are deleted";
+                reindex.obstacle = Some(why.to_owned());
+                Ok(false)
+            }
+            (0, Some(why)) => Err(Uncounted::Refused(why)),
+            (old, _) => Ok(old == 0),
+        }
+    }
+
+    /// Ends the batch of the earlier formats if the schema has changed, and counts the old documents.
+    async fn mark_and_count(
+        &self,
+        reindex: &mut Reindex,
+        schema: &LiveSchema,
+        formats: &Formats,
+    ) -> Result<u64, Uncounted> {
+        let (documents, marks) = Documents::find(self.solr, self.collection, &schema.handlers).await?;
+        if reindex.formats != *formats {
+            let formats = std::mem::replace(&mut reindex.formats, formats.clone());
+            reindex.batches.push(Batch { formats, marks });
+            reindex.count = None;
+        }
+        reindex.reloads = 0;
+        reindex.handler = Some(documents.handler.clone());
+        count(&documents, reindex).await
+    }
+
+    fn documents(&self, reindex: &Reindex) -> Option<Documents<'_, N>> {
+        Some(Documents {
+            solr: self.solr,
+            collection: self.collection,
+            handler: reindex.handler.clone()?,
+        })
+    }
+
+    /// Reloads the collection, since Lucene refuses a field's new form until then. Returns whether that has worked.
+    async fn reload(&self, reindex: &mut Reindex, results: &mut ReindexResults) -> bool {
+        if !self.terms.may_reload {
+            reindex.obstacle = Some("the reload waits until the cluster is resumed".to_owned());
+            return false;
+        }
+
+        let others = self.cloud.users(&reindex.configset).map(|it| it.name.clone());
+        let only_this = Reload {
+            done: others.filter(|name| *name != reindex.collection).collect(),
+            ..Reload::new(reindex.configset.clone())
+        };
+        let round = reload(Some(self.solr), self.configsets, &[&only_this]).await;
+        if round.reloaded.contains(&reindex.collection) {
+            results.reloads.push((reindex.collection.clone(), round.replicas));
+            return true;
+        }
+
+        // Solr's own message can quote the configset, and this text is also shown without a token.
+        let why = match round.results.into_iter().map(|(_, result)| result).max() {
+            Some(StepResult::Refused(_) | StepResult::BrokenBefore(_)) => {
+                "Solr refuses to reload the collection"
+            }
+            _ if self.collection.is_read_only => "a read-only collection cannot be reloaded",
+            _ => "the reload of the collection has no result yet",
+        };
+        reindex.obstacle = Some(why.to_owned());
+        false
+    }
+}
+
+/// Counts the documents into the record, and returns the number of old ones.
+async fn count(documents: &Documents<'_, impl Nodes>, reindex: &mut Reindex) -> Result<u64, Uncounted> {
+    let mut old = 0;
+    let mut after = Marks::new();
+    for Batch { formats, marks } in &reindex.batches {
+        if outdated(formats, &reindex.formats).next().is_some() {
+            old += documents.between(&after, marks).await?;
+        }
+        // A shard that was emptied has a lower mark than before.
+        for (shard, mark) in marks {
+            let highest = after.entry(shard.clone()).or_default();
+            *highest = (*highest).max(*mark);
+        }
+    }
+
+    let total = documents.total().await?.max(old);
+    reindex.count = Some(DocumentCount { old, total });
+    reindex.documents_max = reindex.documents_max.max(total);
+    Ok(old)
+}

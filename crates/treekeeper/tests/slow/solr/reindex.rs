@@ -1,0 +1,145 @@
+//! The status at each step of a reindex, for two collections of two shards on one configset.
+
+use std::ops::RangeInclusive;
+
+use serde_json::{Value, json};
+use treekeeper_testkit::waiting::wait;
+
+use super::Shop;
+use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
+use crate::support::foreground::Foreground;
+use crate::support::server::Server;
+
+/// A handler that hides every document, as one that appends a filter hides some.
+const FILTERED: &str =
+    r#"<initParams path="/select"><lst name="appends"><str name="fq">id:none</str></lst></initParams>"#;
+
+fn create(solr: &SolrNode, name: &str, configset: &str) {
+    let create = "admin/collections?action=CREATE&numShards=2";
+    solr.ask(
+        &format!("{create}&name={name}&collection.configName={configset}"),
+        "",
+    );
+}
+
+fn index(solr: &SolrNode, collection: &str, ids: RangeInclusive<u32>, commit: bool) -> Result<Value, String> {
+    let documents = Value::from_iter(ids.map(|id| json!({"id": id.to_string(), "price_i": "7"})));
+    solr.try_ask(
+        &format!("{collection}/update?commit={commit}"),
+        &documents.to_string(),
+    )
+}
+
+fn empty(solr: &SolrNode, collection: &str) {
+    solr.ask(
+        &format!("{collection}/update?commit=true"),
+        r#"{"delete":{"query":"*:*"}}"#,
+    );
+}
+
+fn retype(shop: &Shop, kind: &str) {
+    shop.edit("managed-schema.xml", |text| {
+        let (rest, _) = text
+            .split_once("<!--end-->")
+            .or(text.split_once("</schema>"))
+            .unwrap();
+        format!("{rest}<!--end--><field name='price_i' type='{kind}'/></schema>")
+    });
+    shop.commit_and_sync().expect(3);
+    shop.treekeeper
+        .run(&["sync", "--allow-reindex", "shop"])
+        .expect(0);
+}
+
+/// Returns the owed reindexes as `NAME OLD/TOTAL`, and checks that the state agrees.
+fn owed(shop: &Shop) -> String {
+    let status: Value = serde_json::from_str(&shop.treekeeper.run(&["status", "--json"]).stdout).unwrap();
+    let all = status["after_sync"]["reindexes"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    assert!(all.is_empty() || status["state"] != "ok", "{status}");
+    let described = all.iter().map(|it| {
+        let [name, obstacle] = ["collection", "obstacle"].map(|key| it[key].as_str().unwrap_or_default());
+        format!(
+            "{name} {}/{}{obstacle}",
+            it["documents"]["old"], it["documents"]["total"]
+        )
+    });
+    Vec::from_iter(described).join(", ")
+}
+
+fn follows_both_ways_to_reindex(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    // No document of `products` has the field.
+    solr.open_shop(1);
+    for name in ["books", "empty", "toys"] {
+        create(&solr, name, "shop");
+    }
+    let shop = Shop::adopt(&connect, |_| {
+        format!("limits.session_timeout = '4s'\nsolr.url = '{}'", solr.url())
+    });
+    let synced = || {
+        shop.treekeeper.run(&["sync"]).expect(0);
+        owed(&shop)
+    };
+    shop.edit("solrconfig.xml", |text| {
+        text.replace("</config>", &format!("{FILTERED}</config>"))
+    });
+    index(&solr, "books", 1..=20, true).unwrap();
+    index(&solr, "toys", 1..=8, true).unwrap();
+    index(&solr, "toys", 9..=10, false).unwrap();
+
+    // Segments do not show this change, and Solr takes new documents beside the old ones.
+    retype(&shop, "pfloat");
+    assert_eq!(owed(&shop), "books 20/20, toys 10/10");
+    index(&solr, "books", 16..=25, true).unwrap();
+    assert_eq!(synced(), "books 15/25, toys 10/10");
+    solr.ask("books/update?optimize=true", "");
+    assert_eq!(synced(), "books 15/25, toys 10/10");
+
+    shop.treekeeper.run(&["rollback", "1"]).expect(0);
+    assert_eq!(owed(&shop), "books 10/25");
+    index(&solr, "books", 16..=25, true).unwrap();
+    shop.treekeeper.run(&["unpin"]).expect(0);
+
+    // After this change Solr refuses documents, even in an emptied collection, until it is reloaded.
+    retype(&shop, "string");
+    assert_eq!(owed(&shop), "books 25/25, toys 10/10");
+    index(&solr, "books", 1..=25, true).unwrap_err();
+    let serve = || Foreground::start_with_messages(&shop.treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
+    let mut daemon = serve();
+    daemon.line_with("treekeeper serves");
+    daemon.signal("-KILL");
+    empty(&solr, "books");
+    assert_eq!(owed(&shop), "books 25/25, toys 10/10");
+    let _daemon = serve();
+    wait("the end in place", || owed(&shop) == "toys 10/10");
+    index(&solr, "books", 1..=25, true).unwrap();
+
+    // The other way: a new collection takes over the name, and then the old one is deleted.
+    create(&solr, "toys2", "shop");
+    index(&solr, "toys2", 1..=10, true).unwrap();
+    solr.ask(
+        "admin/collections?action=CREATEALIAS&name=toys&collections=toys2",
+        "",
+    );
+    wait("the alias", || owed(&shop).contains("unknown"));
+    assert!(owed(&shop).starts_with("toys 10/10"));
+    solr.ask("admin/collections?action=DELETEALIAS&name=toys", "");
+    solr.ask("admin/collections?action=DELETE&name=toys", "");
+    wait("the state", || {
+        shop.treekeeper.run(&["status"]).stdout.contains("state     ok")
+    });
+}
+
+#[test]
+fn status_follows_both_ways_to_reindex_on_solr_9() {
+    follows_both_ways_to_reindex(SOLR_9);
+}
+
+#[test]
+fn status_follows_both_ways_to_reindex_on_solr_10() {
+    follows_both_ways_to_reindex(SOLR_10);
+}

@@ -121,6 +121,14 @@ groups:
         annotations:
           summary: "{{ $value }} znodes differ from the deployed commit"
           description: "Run `treekeeper diff` to see the drift and the command that reverts it."
+      - alert: TreekeeperReindexOwed
+        expr: max without (instance, pod) (treekeeper_reindexes_owed) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} Solr collections owe a reindex"
+          description: "Solr may refuse documents or return wrong results. `treekeeper status` shows the progress."
       - alert: TreekeeperContested
         expr: max without (instance, pod) (treekeeper_contested_paths) > 0
         labels:

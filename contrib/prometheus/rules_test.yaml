@@ -355,3 +355,16 @@ tests:
             value: 1
           - labels: '{alertname="TreekeeperNotReconciling"}'
             value: 1
+  - name: a reindex is reported unless it ends soon
+    interval: 1m
+    input_series:
+      - series: treekeeper_reindexes_owed{env="dev",instance="a"}
+        values: 0 1x10 0x49
+      - series: treekeeper_reindexes_owed{env="prod",instance="b"}
+        values: 0 2x59
+    promql_expr_test:
+      - expr: count by (env) (count_over_time(ALERTS{alertname="TreekeeperReindexOwed",alertstate="firing"}[1h]))
+        eval_time: 1h
+        exp_samples:
+          - labels: '{env="prod"}'
+            value: 1

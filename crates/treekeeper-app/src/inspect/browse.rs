@@ -12,8 +12,8 @@ use treekeeper_sync::plan::text_view::NumberedLine;
 use treekeeper_sync::solr::SolrCloud;
 
 use super::shown_data::Masks;
+use super::trees::TreeReader;
 use crate::problem::Problem;
-use crate::promotion::trees::TreeReader;
 use crate::solr::read_collections;
 use crate::zk::{self, Children, ExpectedChildren, ReadMethod, Session, ZkError};
 

@@ -12,6 +12,7 @@ pub mod inventory;
 pub mod places;
 pub mod search;
 mod shown_data;
+pub mod trees;
 pub(super) mod znode_comparison;
 
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};

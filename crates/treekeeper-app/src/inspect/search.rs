@@ -8,8 +8,8 @@ use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines_among};
 
 use super::browse::readable_cluster;
 use super::shown_data::{Masks, ShownData};
+use super::trees::TreeReader;
 use crate::problem::Problem;
-use crate::promotion::trees::TreeReader;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
 
 /// The maximum number of search results, and of the lines of each.

@@ -10,8 +10,8 @@ use treekeeper_sync::plan::json::write_data;
 use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};
 use treekeeper_sync::plan::{DisplayOptions, Secrets};
 
+use super::trees::TreeReader;
 use crate::problem::Problem;
-use crate::promotion::trees::TreeReader;
 use crate::zk::{self, Session};
 
 /// Everything besides the live tree that decides whether a value is secret.

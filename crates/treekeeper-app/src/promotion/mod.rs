@@ -3,6 +3,5 @@
 
 pub mod grant;
 pub mod health_check;
-pub mod trees;
 pub mod unreceived;
 pub mod wait;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_model::Revision;
 
-use super::trees::TreeReader;
 use crate::engine::{ChangedFile, ClusterFiles, Effect, changes_to};
+use crate::inspect::trees::TreeReader;
 use crate::problem::Problem;
 
 /// Returns the warning for an approval or a promotion, if it needs one; safe to print. `reader_of` returns the reader

@@ -1,4 +1,4 @@
-//! Reads the trees of commits for the rules of promotion: their digests, and the znodes that a deployment wrote.
+//! Reads the trees of commits: their digests, the znodes that a deployment wrote, and the commits behind them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -175,12 +175,17 @@ fn tree(sampler: &mut Sampler, status: &ClusterStatus) {
 fn reindexes(sampler: &mut Sampler, status: &ClusterStatus) {
     let help = "Solr collections whose reindex is owed";
     sampler.gauge("reindexes_owed", help, status.reindexes().len());
+
+    // Two Solr clusters below one root can have collections of the same name.
+    let mut old = BTreeMap::<&str, u64>::new();
     for reindex in status.reindexes() {
         if let Some(count) = reindex.documents {
-            let help = "Documents that were indexed under another schema, by collection";
-            let labels = [("collection", &reindex.collection[..])];
-            sampler.add("reindex_old_documents", help, &labels, gauge(count.old));
+            *old.entry(&reindex.collection).or_default() += count.old;
         }
+    }
+    let help = "Documents that were indexed under another schema, by collection";
+    for (name, old) in old {
+        sampler.add("reindex_old_documents", help, &[("collection", name)], gauge(old));
     }
 }
 
@@ -235,6 +240,8 @@ fn activity(sampler: &mut Sampler, snapshot: &Snapshot) {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_core::status::ReindexReport;
+
     use axum::http::HeaderMap;
 
     use super::*;
@@ -318,6 +325,7 @@ mod tests {
         treekeeper_reconcile_total{outcome="blocked"} 0
         treekeeper_reconcile_total{outcome="failed"} 0
         treekeeper_reconcile_total{outcome="succeeded"} 0
+        treekeeper_reindexes_owed 0
         treekeeper_stage_commits_waiting{stage="prod"} 0
         treekeeper_stage_oldest_waiting_seconds{stage="prod"} 0
         treekeeper_stage_stuck{stage="prod"} 0
@@ -334,6 +342,7 @@ mod tests {
         treekeeper_state{treekeeper_state="paused"} 0
         treekeeper_state{treekeeper_state="pending"} 0
         treekeeper_state{treekeeper_state="pinned"} 0
+        treekeeper_state{treekeeper_state="reindex"} 0
         treekeeper_state{treekeeper_state="stopped"} 0
         treekeeper_state{treekeeper_state="suspect"} 0
         treekeeper_state{treekeeper_state="ungated"} 0
@@ -389,7 +398,15 @@ mod tests {
     fn alerts_and_documentation_reference_only_existing_metrics() {
         let verdict = serde_json::json!({ "commit": "1".repeat(40), "state": "failed", "since": "2026-01-02T03:04:05Z" });
         let snapshot = Snapshot::blocked(vec![String::new()], |reading| {
-            reading.verdict = serde_json::from_value(verdict).ok()
+            reading.verdict = serde_json::from_value(verdict).ok();
+            reading.after_sync.reindexes.push(ReindexReport {
+                collection: "products".to_owned(),
+                fields: Vec::new(),
+                commit: None,
+                documents: Some(Default::default()),
+                obstacle: None,
+                message: Default::default(),
+            });
         });
         let text = text(&snapshot);
         let names = samples(&text)

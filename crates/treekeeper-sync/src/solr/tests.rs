@@ -44,7 +44,6 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
     let evidence = Evidence {
         broken_handlers: Default::default(),
         doubted_handlers: Default::default(),
-        reindex_warning: None,
         notes: Vec::new(),
         warnings: Vec::new(),
         collection,

@@ -161,7 +161,11 @@ fn notes(deployment: &KnownDeployment, plan: &MaskedPlan) -> Vec<String> {
         notes.push("Both commits define the same tree.".to_owned());
     }
     if plan.changes().count() != deployment.created + deployment.changed + deployment.deleted {
-        notes.push("This is the difference between the commits. The counts above differ from it, because other clients had changed the live tree.".to_owned());
+        notes.push(
+            "This is the difference between the commits. The counts above differ from it, \
+             because other clients had changed the live tree."
+                .to_owned(),
+        );
     }
     notes
 }

@@ -237,12 +237,12 @@ fn whitespace_and_line_ending_changes_are_summarized() {
     insta::assert_snapshot!(change(&text, &edited), @r"
     ~ text: 1 of 800 lines changed; whitespace differs in 400 other lines; line endings differ: LF -> CRLF
         599  - name: n299
-        600  \x09port: 299
+        600  \tport: 299
         601  - name: n300
       - 602    port: 300
-      + 602  \x09port: 301
+      + 602  \tport: 301
         603  - name: n301
-        604  \x09port: 301
+        604  \tport: 301
         605  - name: n302
     ");
     let other = numbered(|it| format!("other {it}\n"));

@@ -8,6 +8,7 @@ mod contrib;
 mod documents;
 mod encrypted;
 mod git_token;
+mod hanging_fetch;
 mod hardening_changes;
 mod init_process;
 mod layout_clients;

@@ -218,8 +218,12 @@ fn promoted_commit_is_marked_and_each_cluster_has_its_activity() {
 
 #[test]
 fn commit_that_failed_in_a_later_stage_is_no_way_back() {
-    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1", "last-1"]).build();
-    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n[[stage]]\nname = 'last'\napprove = true\n");
+    let fixture = Fixture::builder()
+        .clusters(&["dev-1", "prod-1", "last-1"])
+        .build();
+    fixture.configure_clusters(
+        "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n[[stage]]\nname = 'last'\napprove = true\n",
+    );
     let health = fixture.health("0s", "rollback");
     let text = fs::read_to_string(
         fixture
@@ -230,7 +234,7 @@ fn commit_that_failed_in_a_later_stage_is_no_way_back() {
     .unwrap();
     let health = health.replace("[health]", "[clusters.prod-1.health]");
     fixture.treekeeper.configure(&format!("{text}{health}"));
-    let _daemon = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
 
     let [good, _, rejected] = [(1, "passed"), (0, "failed"), (2, "passed")].map(|(workers, verdict)| {
         let commit = fixture.push(workers);
@@ -238,6 +242,8 @@ fn commit_that_failed_in_a_later_stage_is_no_way_back() {
         commit
     });
     fixture.run(&format!("reject {rejected} --reason slow")).expect(0);
-    let status = fixture.run("status --cluster dev-1").stdout;
-    assert!(status.contains(&format!("rollback {good:.12}")), "{status}");
+    wait("the step", || {
+        let status = fixture.run(&format!("status --cluster dev-1 --server http://{address}"));
+        status.stdout.contains(&format!("rollback {good:.12}"))
+    });
 }

@@ -1,7 +1,9 @@
 //! The effect of reloads and required commands on a deployment's verdict and on the target of a rollback.
 
+use std::collections::BTreeSet;
+
 use treekeeper_model::follow_up::{FollowUps, Owed};
-use treekeeper_model::{Revision, ZnodePath};
+use treekeeper_model::{NAMED_BRIEF_MAX, Revision, ZnodePath, listed};
 
 use super::ledger::{Ledger, RefusalResponse, Verdict, VerdictState};
 use super::watch::{OnFailure, shortened};
@@ -19,12 +21,22 @@ impl Ledger {
     pub fn note_follow_ups(&mut self, stored: &FollowUps) {
         let owed = self.due_follow_ups(stored);
         let reloads = stored.known_owed().into_iter().flat_map(Owed::reloads);
-        let breaking = reloads.flat_map(|reload| &reload.breaking).map(|it| &it.commit);
-        let mut commits = breaking.chain(stored.known_reindexes().iter().map(|it| &it.commit));
-        let is_reindexing = commits.any(|commit| self.is_judging(commit.as_ref()));
+        let mut collections = BTreeSet::new();
+        for change in reloads.flat_map(|reload| &reload.breaking) {
+            if self.is_judging(change.commit.as_ref()) {
+                collections.extend(change.collections.difference(&change.unconfirmed));
+            }
+        }
+        let own = stored
+            .known_reindexes()
+            .iter()
+            .filter(|it| self.is_judging(it.commit.as_ref()));
+        collections.extend(own.map(|it| &it.collection));
+
         if let Some(verdict) = self.watched() {
-            verdict.watch.is_reindexing = is_reindexing;
-            verdict.watch.has_reindex |= is_reindexing;
+            let names = listed(&Vec::from_iter(&collections), NAMED_BRIEF_MAX);
+            verdict.watch.reindexed = (!collections.is_empty()).then(|| shortened(&names));
+            verdict.watch.has_reindex |= !collections.is_empty();
             verdict.is_unloaded |= owed.is_some() && !verdict.watch.only_reports;
             verdict.owed = owed.as_deref().map(shortened);
         }

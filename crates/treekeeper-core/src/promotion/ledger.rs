@@ -197,10 +197,10 @@ pub(super) struct Progress {
     /// The configsets whose reload Solr refused, here or in the cluster whose failure this one has followed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub refused_configsets: Vec<ZnodePath>,
-    /// Whether the commit's reindex is owed or its collection is filling again, so that no failed check counts.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_reindexing: bool,
-    /// Whether that has ever been so.
+    /// The collections that owe the commit's reindex or are filling again, in words. No failed check counts then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reindexed: Option<String>,
+    /// Whether there have ever been any.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_reindex: bool,
     /// The total number of failed checks, consecutive or not.

@@ -12,7 +12,13 @@ impl Facts {
             let mut owed = Vec::new();
             for member in self.members_of(earlier) {
                 let collections = member.health.reindexes.iter();
-                owed.extend(collections.map(|name| format!("{name} in {}", member.name)));
+                owed.extend(collections.map(|name| {
+                    if member.name == self.stages[earlier].name {
+                        name.clone()
+                    } else {
+                        format!("{name} in {}", member.name)
+                    }
+                }));
             }
             if owed.is_empty() {
                 continue;

@@ -165,7 +165,7 @@ impl Ledger {
         let interval = match (hosts, verdict.failures) {
             // No healthy time counts while a reload is owed or the commit's znodes are overwritten.
             _ if verdict.owed.is_some() || verdict.differs.is_some() => rules.every,
-            _ if verdict.awaits_reindex() => rules.every,
+            _ if verdict.awaited_collections().is_some() => rules.every,
             (HostsState::Converged, 0) if !verdict.watch.is_counting => Duration::ZERO,
             (HostsState::Converged, 0) if !verdict.watch.is_settled => rules.every.min(left(rules.period)),
             (HostsState::Converged, 0) => rules.every.min(left(rules.required())),
@@ -226,7 +226,7 @@ impl Ledger {
         checks::add(&mut verdict.checks, verdict.reason.as_deref(), now);
         // The index may be empty on purpose.
         let result = result.or_else(|reason| {
-            if verdict.watch.is_reindexing {
+            if verdict.watch.reindexed.is_some() {
                 Ok(())
             } else {
                 Err(reason)
@@ -300,9 +300,9 @@ impl Verdict {
         self.watch.responses = responds.then_some(0);
     }
 
-    /// Returns whether the last check has failed, which did not count because of the commit's reindex.
-    fn awaits_reindex(&self) -> bool {
-        self.watch.is_reindexing && self.reason.is_some()
+    /// Returns the collections whose reindex excuses the failure of the last check; safe to print.
+    pub fn awaited_collections(&self) -> Option<&str> {
+        self.reason.as_ref().and(self.watch.reindexed.as_deref())
     }
 
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
@@ -348,9 +348,12 @@ impl Verdict {
                 commit,
                 Phrase::quotation(obstacle.map_or("", String::as_str))
             ),
-            (VerdictState::Watching, ..) if self.awaits_reindex() => {
-                phrase!("{} is waiting for its reindex, and unhealthy: {}", commit, reason)
-            }
+            (VerdictState::Watching, ..) if self.awaited_collections().is_some() => phrase!(
+                "{} is unhealthy during the reindex of {}: {}",
+                commit,
+                self.awaited_collections().unwrap_or_default(),
+                reason
+            ),
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 phrase!("{} is unhealthy: {}", commit, reason)
             }

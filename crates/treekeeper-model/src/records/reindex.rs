@@ -28,6 +28,8 @@ pub type Marks = BTreeMap<String, u64>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BreakingChange {
     pub collections: BTreeSet<String>,
+    /// Those that seem to hold no such field. Only the reload shows their uncommitted documents.
+    pub unconfirmed: BTreeSet<String>,
     /// The formats before the write.
     pub formats: Formats,
     pub kind: Kind,
@@ -56,6 +58,8 @@ pub struct Reindex {
     pub batches: Vec<Batch>,
     /// The reloads since the schema was last compared with `formats`.
     pub reloads: u32,
+    /// Whether the index was seen to hold a field in an old format, or may have, so that it needs a last reload.
+    pub is_confirmed: bool,
     /// The search handler that counts the documents.
     pub handler: Option<String>,
     pub count: Option<DocumentCount>,
@@ -114,9 +118,9 @@ impl Reindexes {
         let is_same =
             |it: &Reindex| it.collection == collection && it.configset.parent() == configset.parent();
         let older = self.collections.extract_if(.., |it| is_same(it)).last();
-        let (mut formats, mut batches) = older
+        let (mut formats, mut batches, was_confirmed) = older
             .filter(Reindex::is_owed)
-            .map(|older| (older.formats, older.batches))
+            .map(|older| (older.formats, older.batches, older.is_confirmed))
             .unwrap_or_default();
 
         // A field that is new to the record had its old format in every batch.
@@ -133,6 +137,7 @@ impl Reindexes {
             formats,
             batches,
             reloads: 0,
+            is_confirmed: was_confirmed || !change.unconfirmed.contains(collection),
             handler: None,
             count: None,
             documents_max: 0,

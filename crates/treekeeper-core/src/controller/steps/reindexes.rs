@@ -1,6 +1,7 @@
 //! The check of the owed reindexes. It needs no claim: a result is stored only if its record has not changed.
 
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
+use treekeeper_model::printable;
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::solr::{DueReindex, ReindexTerms};
@@ -51,6 +52,7 @@ impl<S: Service> Steps<'_, S> {
             if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
                 follow_ups::update_skipped(self.session, |skipped| skipped.apply(&replicas)).await?;
             }
+            receipt.note_once([format!("{} has no old documents left", printable(&collection))]);
             receipt.follow_up.reloaded.retain(|other| *other != collection);
             receipt.follow_up.reloaded.push(collection);
         }

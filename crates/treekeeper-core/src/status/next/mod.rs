@@ -269,6 +269,9 @@ impl Situation<'_> {
             }
             Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
             Is::ReindexOwed(collections) => Vec::from_iter(self.for_reindex(collections)),
+            Is::Watching(verdict) | Is::Overdue(verdict) if verdict.awaited_collections().is_some() => {
+                self.for_refill(verdict.awaited_collections().unwrap_or_default())
+            }
             Is::ReloadDelayed(_) | Is::Reloading(_) | Is::Watching(_) | Is::Overdue(_) => {
                 Vec::from_iter(self.until_verdict(condition.kind()))
             }

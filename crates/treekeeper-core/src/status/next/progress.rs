@@ -202,6 +202,18 @@ impl Situation<'_> {
         Some(Step::new(Decide, text))
     }
 
+    /// Returns the steps for a commit whose check fails during its reindex.
+    pub(super) fn for_refill(&self, collections: &str) -> Vec<Step> {
+        if self.has(Kind::ReindexOwed) {
+            return Vec::new();
+        }
+        let refill = Step::new(Decide, format!("index all documents of {collections} again"));
+        [refill]
+            .into_iter()
+            .chain(self.until_verdict(Kind::Watching))
+            .collect()
+    }
+
     /// Returns the wait for a daemon's work, or the sync that does it if there is no daemon.
     pub(super) fn awaited(&self, wait: &str, sync: &str) -> Step {
         self.missing_daemon()

@@ -207,6 +207,9 @@ fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
     if let (State::Failed, Some((commit, cause))) = (state, status.failure()) {
         return Some(phrase!("{} was rolled back: {}", commit, cause));
     }
+    if state == State::Reindex {
+        return Some("a reindex is owed".into());
+    }
     if state != State::Ok {
         // A due comparison passes by itself, and explains the least.
         let conditions = status

@@ -213,8 +213,15 @@ fn owe_reindex(schema: &SchemaCheck, indexes: &Indexes, effect: &mut PlanEffect,
     let changes = schema.breaking_changes(indexes);
     if let Some(owed) = effect.owed.iter_mut().find(|it| it.configset == schema.configset) {
         owed.breaking = changes;
-    } else if !changes.is_empty() {
-        let collections = Vec::from_iter(changes.into_iter().flat_map(|change| change.collections));
+        return;
+    }
+
+    let collections = Vec::from_iter(
+        changes
+            .iter()
+            .flat_map(|it| it.collections.difference(&it.unconfirmed)),
+    );
+    if !collections.is_empty() {
         receipt.warn_once(format!(
             "{} may need a reindex, which only [solr] can track: {HOW_TO_REINDEX}",
             printable(&listed(&collections, NAMED_MAX))

@@ -11,10 +11,10 @@ use self::documents::{Documents, Uncounted};
 use super::api::{Configsets, Nodes};
 use super::cloud::{Collection, SolrCloud};
 use super::reload::reload;
-use super::schema::{IndexQuery, LiveSchema, may_hide, outdated, read_indexes};
+use super::schema::{IndexQuery, LiveSchema, outdated, read_indexes};
 
 /// How long a collection that is filling again may keep its size before it counts as full.
-const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(1);
+const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(10);
 
 /// A reindex to check.
 pub struct DueReindex {
@@ -114,7 +114,12 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         results: &mut ReindexResults,
     ) -> Result<bool, Uncounted> {
         if reindex.is_owed() {
-            if !self.is_clean(reindex).await? || !self.reload(reindex, results).await {
+            let is_clean = self.is_clean(reindex).await;
+            reindex.is_confirmed |= !matches!(is_clean, Ok(true));
+            if !reindex.is_confirmed {
+                return Ok(false);
+            }
+            if !is_clean? || !self.reload(reindex, results).await {
                 return Ok(true);
             }
             reindex.refilled_at = Some(self.terms.now);
@@ -171,7 +176,7 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         let batches = reindex.batches.iter().map(|batch| &batch.formats);
         let may_be_hidden = batches
             .chain([&reindex.formats])
-            .any(|earlier| may_hide(&index, earlier, &formats));
+            .any(|earlier| schema.may_hide(&index, earlier, &formats));
         if index.gap.is_none() && !is_contradicted && !may_be_hidden {
             return Ok(true);
         }

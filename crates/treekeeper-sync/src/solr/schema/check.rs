@@ -221,15 +221,22 @@ impl SchemaCheck {
     pub fn breaking_changes(&self, indexes: &Indexes) -> Vec<BreakingChange> {
         let mut changes = Vec::new();
         for comparison in &self.comparisons {
-            let (collections, mut fields) = comparison.broken(&self.users, indexes);
+            let (holders, mut fields) = comparison.broken(&self.users, indexes);
             fields.retain(|field| !self.is_repair || comparison.changes_form(field));
+            let mut collections: BTreeSet<String> = self.users.naming(&comparison.own).cloned().collect();
+            if self.is_secret || fields.len() * collections.len() > RECORDED_FIELDS_MAX {
+                // Without the names, no check could find that a collection holds none of the fields.
+                collections.clone_from(&holders);
+            }
             if fields.is_empty() || collections.is_empty() {
                 continue;
             }
             if self.is_secret || fields.len() * collections.len() > RECORDED_FIELDS_MAX {
                 fields = [WHOLE_SCHEMA.to_owned()].into();
             }
+
             changes.push(BreakingChange {
+                unconfirmed: &collections - &holders,
                 collections,
                 formats: comparison.old_formats(fields),
                 kind: Kind::Sync,

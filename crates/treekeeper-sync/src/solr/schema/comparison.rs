@@ -140,13 +140,13 @@ impl Comparison {
         held
     }
 
-    /// Returns the collections whose index the new schema breaks or may break, and the fields that do so.
+    /// Returns the collections that hold or may hold a field whose change breaks an index, and all such fields.
     pub fn broken(&self, users: &ConfigsetUsers, indexes: &Indexes) -> (BTreeSet<String>, BTreeSet<String>) {
         let breaks = |change: &SchemaChange| change.effect.kind() == FindingKind::Index && !change.is_assumed;
         let mut collections = BTreeSet::new();
         let mut fields = BTreeSet::new();
         for (change, holders) in self.holders(users, Some(indexes)) {
-            if breaks(&change) && !holders.is_empty() {
+            if breaks(&change) {
                 collections.extend(
                     holders
                         .all()

@@ -56,9 +56,30 @@ impl LiveSchema {
     pub fn is_contradicted(&self, index: &Index, fields: &Formats) -> bool {
         index.fields.iter().any(|(name, forms)| {
             let wanted = self.schema.written(name).and_then(|field| field.form().ok());
-            fields.keys().any(|field| covers(field, name))
+            fields.keys().any(|field| self.covers(field, name))
                 && wanted.is_some_and(|wanted| forms.iter().flatten().any(|form| *form != wanted))
         })
+    }
+
+    /// Returns whether an index without a contradicting form can still hold values in the formats `old`.
+    pub fn may_hide(&self, index: &Index, old: &Formats, now: &Formats) -> bool {
+        outdated(old, now).any(|field| {
+            let [before, after] = [old, now].map(|formats| formats.get(field)?.split('.').next());
+            let is_visible = before != after && ![before, after].contains(&Some(HIDDEN));
+            let mut held = index.fields.iter().filter(|(name, _)| self.covers(field, name));
+            // `None` is a form that is not understood.
+            held.any(|(_, forms)| !is_visible || forms.contains(&None))
+        })
+    }
+
+    /// Returns whether a field, a pattern or a stand-in concerns the field of an index that has this name.
+    fn covers(&self, field: &str, name: &str) -> bool {
+        let is_match = field.strip_prefix('*').is_some_and(|end| name.ends_with(end))
+            || field
+                .strip_suffix('*')
+                .is_some_and(|start| name.starts_with(start));
+        [name, UNIQUE_KEY, WHOLE_SCHEMA].contains(&field)
+            || (is_match && !self.schema.fields.contains_key(name))
     }
 }
 
@@ -66,30 +87,6 @@ impl LiveSchema {
 pub(in crate::solr) fn outdated<'a>(old: &'a Formats, now: &'a Formats) -> impl Iterator<Item = &'a String> {
     now.keys()
         .filter(|field| !now[*field].is_empty() && old.get(*field) != now.get(*field))
-}
-
-/// Returns whether an index without a contradicting form can still hold values in the formats `old`.
-pub(in crate::solr) fn may_hide(index: &Index, old: &Formats, now: &Formats) -> bool {
-    outdated(old, now).any(|field| {
-        let is_held = index.fields.keys().any(|name| covers(field, name));
-        let [before, after] =
-            [old, now].map(|formats| formats.get(field).and_then(|it| it.split('.').next()));
-        let is_understood =
-            |(name, forms): (&String, &BTreeSet<_>)| !covers(field, name) || !forms.contains(&None);
-        let is_visible = before != after
-            && ![before, after].contains(&Some(HIDDEN))
-            && index.fields.iter().all(is_understood);
-        is_held && !is_visible
-    })
-}
-
-/// Returns whether a field, a pattern or a stand-in concerns the field of an index that has this name.
-fn covers(field: &str, name: &str) -> bool {
-    [name, UNIQUE_KEY, WHOLE_SCHEMA].contains(&field)
-        || field.strip_prefix('*').is_some_and(|end| name.ends_with(end))
-        || field
-            .strip_suffix('*')
-            .is_some_and(|start| name.starts_with(start))
 }
 
 impl Schema {

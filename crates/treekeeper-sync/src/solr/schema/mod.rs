@@ -28,7 +28,7 @@ mod validate;
 
 pub use check::SchemaCheck;
 pub use finding::{FindingKind, SchemaFinding, abridged};
-pub(super) use formats::{LiveSchema, may_hide, outdated};
+pub(super) use formats::{LiveSchema, outdated};
 pub use index::{IndexQuery, Indexes, read_indexes};
 pub use load::LoadCheck;
 pub use validate::contradictions;

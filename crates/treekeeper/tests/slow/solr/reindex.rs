@@ -88,8 +88,8 @@ fn follows_both_ways_to_reindex(version: &'static str) {
         text.replace("</config>", &format!("{FILTERED}</config>"))
     });
     index(&solr, "books", 1..=20, true).unwrap();
-    index(&solr, "toys", 1..=8, true).unwrap();
-    index(&solr, "toys", 9..=10, false).unwrap();
+    // No segment shows these documents yet.
+    index(&solr, "toys", 1..=10, false).unwrap();
 
     // Segments do not show this change, and Solr takes new documents beside the old ones.
     retype(&shop, "pfloat");

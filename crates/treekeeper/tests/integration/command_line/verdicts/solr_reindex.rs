@@ -176,7 +176,21 @@ fn failed_check_delays_the_verdict_until_the_collection_is_full_again() {
     let before = failed_checks();
     wait("more failed checks", || failed_checks() > before + 4);
     assert!(get("/metrics").contains("treekeeper_reindexes_owed 0"));
+    assert!(
+        shop.said("status", 0)
+            .contains("index all documents of shop again")
+    );
 
     shop.node().documents = vec![40, 50, 60];
     wait("the verdict", || shop.verdict(&commit) == json!("failed"));
+}
+
+#[test]
+fn collection_without_the_field_owes_nothing() {
+    let shop = indexed();
+    shop.node().fields.clear();
+    commit_schema(&shop, "Float", "");
+    assert!(!shop.said("sync", 0).contains("owed"));
+    assert_eq!(requests(&shop, "action=RELOAD"), 1);
+    shop.run("status --exit-code").expect(0);
 }

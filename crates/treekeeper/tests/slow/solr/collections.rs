@@ -335,6 +335,7 @@ fn declared_reindex_is_allowed_once_in_the_script_and_both_stages() {
         let said = fixture.run(&format!("approve prod {declared} --dry-run")).stderr;
         said.contains("the earlier stages no longer owe a reindex")
     });
+    nodes[0].ask("products/update?commit=true", r#"[{"id":"1","price":1}]"#);
     fixture.run(&format!("approve prod {declared} --yes")).expect(0);
     fixture.wait_for_verdict("prod-1", &declared, "passed");
 

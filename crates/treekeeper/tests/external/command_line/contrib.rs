@@ -11,6 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 use treekeeper_testkit::waiting::{WAIT_MAX, side_by_side, wait};
 
+use crate::support::commands::solr_mock::Shop;
 use crate::support::fixture::Fixture;
 use crate::support::requests::{get, state};
 
@@ -52,7 +53,7 @@ fn prometheus_alert_rules_pass_their_unit_tests() {
 type Scenario = fn() -> Fixture;
 
 /// Each scenario with exactly the alerts that it raises, without their prefix.
-const SCENARIOS: [(Scenario, &[&str]); 11] = [
+const SCENARIOS: [(Scenario, &[&str]); 12] = [
     (|| serving("", &[]), &[]),
     (stopped, &["Stopped"]),
     (paused, &["PausedLong"]),
@@ -63,6 +64,7 @@ const SCENARIOS: [(Scenario, &[&str]); 11] = [
     (rolled_back, &["DeploymentFailed", "OutOfSync"]),
     (failing_host, &["HostFailed", "HostsBehind"]),
     (stuck, &["PausedLong", "StageStuck"]),
+    (owing_reindex, &["ReindexOwed"]),
     (failing_recipients, &["NotificationFailed", "NotificationRetried"]),
 ];
 
@@ -180,6 +182,23 @@ fn paused() -> Fixture {
 fn blocked() -> Fixture {
     let fixture = serving("", &[]);
     fixture.push_files(&[("app.zk", "no tree\n")]);
+    fixture
+}
+
+fn owing_reindex() -> Fixture {
+    let shop = Shop::new("");
+    let file = shop.fixture.repository.path().join("c/shop/managed-schema.xml");
+    for kind in ["Int", "Float"] {
+        let definition = format!("<fieldType name='n' class='solr.{kind}PointField'/>");
+        let schema = format!("<schema version='1.6'>{definition}<field name='price' type='n'/></schema>");
+        std::fs::write(&file, schema).unwrap();
+        shop.fixture.commit_work_tree(kind);
+        shop.run("sync --allow-reindex shop").expect(0);
+        shop.node().fields.insert("price", "------------:1:1:4");
+    }
+
+    let mut fixture = shop.fixture;
+    fixture.start_daemon(&["--poll", "1s"]);
     fixture
 }
 

@@ -261,7 +261,7 @@ impl<P: Process> Daemon<P> {
         // Only the work ever finishes, and the other futures are dropped with it.
         let publishing = first(
             self.publish_fetched(&fetched),
-            self.publish_overdue(choice, &fetched),
+            Box::pin(self.publish_overdue(choice, &fetched)),
         );
         let beside = first(self.cancel_on(&aborts, cancel), first(self.beat(), publishing));
         let done = first(logging, first(Box::pin(work(&mut run)), beside)).await;

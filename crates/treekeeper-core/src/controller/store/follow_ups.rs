@@ -1,5 +1,6 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
+use serde::de::DeserializeOwned;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use treekeeper_model::reindex::{REINDEX_PATH, Reindexes};
@@ -95,13 +96,7 @@ pub async fn update_skipped(
     session: &impl ClusterClient,
     change: impl Fn(&mut SkippedReplicas),
 ) -> Result<(), Problem> {
-    let updated = update_own(session, SKIPPED_PATH, async |old: Option<ReadNode>| {
-        let before: SkippedReplicas = records::for_update(SKIPPED_PATH, old)?.unwrap_or_default();
-        let mut skipped = before.clone();
-        change(&mut skipped);
-        Ok::<_, Problem>(((), (skipped != before).then(|| skipped.to_bytes())))
-    });
-    updated
+    update_record(session, SKIPPED_PATH, SkippedReplicas::to_bytes, change)
         .await?
         .ok_or_else(|| Problem::busy("other clients kept changing the record of skipped replicas"))
 }
@@ -114,13 +109,25 @@ pub async fn update_reindexes(
     session: &impl ClusterClient,
     change: impl Fn(&mut Reindexes),
 ) -> Result<(), Problem> {
-    let updated = update_own(session, REINDEX_PATH, async |old: Option<ReadNode>| {
-        let before: Reindexes = records::for_update(REINDEX_PATH, old)?.unwrap_or_default();
-        let mut reindexes = before.clone();
-        change(&mut reindexes);
-        Ok::<_, Problem>(((), (reindexes != before).then(|| reindexes.to_bytes())))
+    update_record(session, REINDEX_PATH, Reindexes::to_bytes, change)
+        .await?
+        .ok_or_else(|| super::contended(REINDEX_PATH))
+}
+
+/// Changes a record, which is empty if it is absent. Returns `None` if every attempt conflicts with another client.
+async fn update_record<T: Clone + Default + PartialEq + DeserializeOwned>(
+    session: &impl ClusterClient,
+    path: &str,
+    to_bytes: fn(&T) -> Vec<u8>,
+    change: impl Fn(&mut T),
+) -> Result<Option<()>, Problem> {
+    let updated = update_own(session, path, async |old: Option<ReadNode>| {
+        let before: T = records::for_update(path, old)?.unwrap_or_default();
+        let mut record = before.clone();
+        change(&mut record);
+        Ok::<_, Problem>(((), (record != before).then(|| to_bytes(&record))))
     });
-    updated.await?.ok_or_else(|| super::contended(REINDEX_PATH))
+    updated.await
 }
 
 /// Claims the owed steps until [`CLAIM_PATH`] is deleted or the session ends. Returns whether this session holds the

@@ -47,12 +47,14 @@ impl<'a> Masks<'a> {
         deployed: Option<Revision>,
         mut paths: impl Iterator<Item = ZnodePath>,
     ) -> Result<Masks<'a>, Problem> {
-        let deployed = match deployed.filter(|_| paths.any(|path| !Neighbors::paths(&path).is_empty())) {
-            Some(commit) => match trees.clone().mirrored_tree(commit).await {
-                Some(tree) => DeployedTree::Known(Box::new(tree)),
-                None => DeployedTree::Unreadable,
-            },
-            None => DeployedTree::Irrelevant,
+        let deployed = match deployed {
+            Some(commit) if paths.any(|path| !Neighbors::paths(&path).is_empty()) => {
+                match trees.clone().mirrored_tree(commit).await {
+                    Some(tree) => DeployedTree::Known(Box::new(tree)),
+                    None => DeployedTree::Unreadable,
+                }
+            }
+            _ => DeployedTree::Irrelevant,
         };
         Ok(Masks {
             names: trees.secret_names(),

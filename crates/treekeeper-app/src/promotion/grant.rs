@@ -291,8 +291,10 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
 
 /// Returns the note for an approval or a promotion that the earlier stages have finished a reindex.
 pub fn reindex_note(request: &CommitRequest, facts: &Facts) -> Option<String> {
-    let admits = matches!(request.action, CommitAction::Approve | CommitAction::Promote);
-    facts.reindex_note(request.stage.filter(|_| admits)?, &request.commit)
+    if !matches!(request.action, CommitAction::Approve | CommitAction::Promote) {
+        return None;
+    }
+    facts.reindex_note(request.stage?, &request.commit)
 }
 
 /// Returns why a request is a promotion that deploys nothing.

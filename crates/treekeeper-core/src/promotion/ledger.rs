@@ -65,7 +65,7 @@ pub struct Ledger {
     pub is_stage_rolling_back: bool,
 }
 
-/// What the history keeps of a verdict that a retry has lifted.
+/// A verdict that a retry has lifted, kept for the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiftedVerdict {
     commit: Revision,
@@ -391,7 +391,11 @@ impl Ledger {
         // The retry of the newest deployment does not make the one before it the newest.
         let last = self.verdicts.last();
         let is_outdated = last.is_some_and(|last| self.lifted.iter().any(|it| it.since > last.since));
-        let last = self.current_verdict().filter(|_| is_outdated).or(last);
+        let last = if is_outdated {
+            self.current_verdict().or(last)
+        } else {
+            last
+        };
         current.or(unrecovered).or(last)
     }
 

@@ -226,8 +226,8 @@ impl Fleet {
             reads.push(cluster.read(Query::Change(before.clone(), commit.clone())));
         }
         let mut answers = join_all(reads).await;
-        for answer in answers.iter_mut().flatten().filter(|_| is_full) {
-            if let Answer::Plan(plan, lines) = &**answer {
+        for answer in answers.iter_mut().flatten() {
+            if is_full && let Answer::Plan(plan, lines) = &**answer {
                 *answer = Arc::new(Answer::Plan(plan.in_full(), lines.clone()));
             }
         }

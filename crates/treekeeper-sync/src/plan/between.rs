@@ -28,7 +28,8 @@ pub fn between(before: Option<DesiredTree>, after: &DesiredTree, mut secret: Sec
     plan.note_neighbors(&tree, Some(after));
     for change in &plan.changes {
         if let Change::Delete { path, .. } = change
-            && let Some(id) = tree.find(path).filter(|_| !secret.has(path))
+            && !secret.has(path)
+            && let Some(id) = tree.find(path)
         {
             plan.deleted_data
                 .insert(path.clone(), tree.content(id).data.clone());

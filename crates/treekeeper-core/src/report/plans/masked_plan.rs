@@ -344,7 +344,11 @@ impl MaskedPlan {
             } else {
                 Secrets::Hashed(&self.receipt.secrets, &self.key)
             },
-            value_width: DisplayOptions::default().value_width.filter(|_| !self.is_full),
+            value_width: if self.is_full {
+                None
+            } else {
+                DisplayOptions::default().value_width
+            },
             is_drift: self.kind == PlanKind::Drift,
             snapshot: self.against.as_ref(),
             base: self.base.as_ref(),

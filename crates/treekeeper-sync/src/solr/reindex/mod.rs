@@ -126,7 +126,10 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         }
 
         // Until the collection is full again, a failed health check says nothing about the commit.
-        let Some(documents) = self.documents(reindex).filter(|_| is_watched) else {
+        if !is_watched {
+            return Ok(false);
+        }
+        let Some(documents) = self.documents(reindex) else {
             return Ok(false);
         };
         let total = documents.total().await?;

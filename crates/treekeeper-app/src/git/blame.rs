@@ -23,6 +23,8 @@ pub struct BlamedCommit {
     pub subject: String,
     /// The line's number in the file of that commit.
     pub line: usize,
+    /// The parent that the commit has changed, if there is one.
+    pub parent: Option<Revision>,
 }
 
 impl Mirror {
@@ -54,7 +56,7 @@ impl Mirror {
     /// Returns the commit that last changed a file or directory below the directory of the tree files; its line is 1.
     pub fn last_change(&mut self, revision: &Revision, file: &str) -> Result<BlamedCommit, GitError> {
         let path = self.full_path(file);
-        let format = "--format=%H%x00%an <%ae>%x00%at%x00%s%x00";
+        let format = "--format=%H%x00%an <%ae>%x00%at%x00%s%x00%P%x00";
         self.repairing(|mirror| {
             let log = ["--literal-pathspecs"].into_iter().chain(LOG_ONE);
             let arguments = log.chain([format, revision.as_str(), "--", &path]);
@@ -68,6 +70,7 @@ impl Mirror {
                     seconds: field()?.parse().ok()?,
                     subject: field()?,
                     line: 1,
+                    parent: first_id(&field()?),
                 })
             };
             changed().ok_or_else(|| {
@@ -121,5 +124,10 @@ fn parse<'a>(lines: &mut impl Iterator<Item = &'a str>) -> Option<BlamedCommit> 
         seconds: field("author-time")?.parse().ok()?,
         subject: field("summary")?.to_owned(),
         line,
+        parent: field("previous").and_then(first_id),
     })
+}
+
+fn first_id(words: &str) -> Option<Revision> {
+    Revision::parse(words.split(' ').next()?)
 }

@@ -17,15 +17,19 @@ use treekeeper_model::{
     counted, decode, file_path, printable, utc,
 };
 use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
-use treekeeper_sources::treefile::{self, FileTree};
+use treekeeper_sources::treefile::{self, FileTree, SourceFile};
 use treekeeper_sync::operation::{KnownCommits, Timestamp};
 
 pub use super::blame_input::BlameInput;
+use super::value_history::{self, Definition, Definitions};
 use super::znode_comparison::{ZnodeComparison, is_sealed};
 use crate::engine::{RepositorySettings, RepositorySource};
 use crate::git::{BlamedCommit, escape};
 use crate::problem::Problem;
 use crate::zk::ZkError;
+
+/// The most properties of a znode whose last change is looked up.
+const PROPERTIES_MAX: usize = 1_000;
 
 /// Returns where the znode or its property comes from, in the files of a source that names a commit.
 ///
@@ -41,7 +45,8 @@ pub fn blame(
     let rules = &rules.without_write_limits();
     let mut repository = source.with_quick_fetch();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
-    let (files, desired, mounts) = parsed(rules, &mut repository, &revision)?;
+    let (files, desired, mounts, rules) = parsed(rules, &mut repository, &revision)?;
+    let rules = &rules;
     // The owner is the ownership rule, if any, that shares the znode with an application.
     let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
     input.check_readable(&desired.ownership)?;
@@ -73,13 +78,19 @@ pub fn blame(
         return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
     };
 
-    let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
+    let mut wanted = vec![(text_key.clone(), &origin)];
+    if input.blames_properties {
+        let properties = found.properties.iter().take(PROPERTIES_MAX);
+        wanted.extend(properties.map(|it| (Some(it.key.clone()), &it.origin)));
+    }
+    let changes = last_changes(&wanted, path, rules, &revision, &mut repository)?;
+    let mut blamed = changes[&text_key].clone();
+
     let mut place_of_value = place(&origin);
     let mut others = overridden.iter().map(place).collect::<Vec<_>>();
     if property.is_some()
         && let Some(file) = file_of_value(&origin)
     {
-        blamed = with_value_file(blamed, &file, &revision, &mut repository)?;
         let value = PlaceReport {
             file,
             line: 1,
@@ -94,9 +105,9 @@ pub fn blame(
         Some(_) => Vec::new(),
     };
     if input.blames_properties {
-        let changes = last_changes(&found, &revision, &mut repository)?;
         for property in &mut properties {
-            property.last_change = changes.get(&property.key).map(change_report);
+            let key = Some(Text::from(property.key.as_str()));
+            property.last_change = changes.get(&key).map(change_report);
         }
         let distinct = BTreeMap::from_iter(
             changes
@@ -129,46 +140,64 @@ pub fn blame(
     })))
 }
 
-/// Returns the last change of each of a znode's first properties, by key. Git is asked once for each file.
+/// Returns the last change of each wanted property, and of the znode itself for `None`. Git is asked for each file.
 fn last_changes(
-    found: &NodeOrigins,
+    wanted: &[(Option<Text>, &Origin)],
+    path: &ZnodePath,
+    rules: &Rules,
     revision: &Revision,
     repository: &mut RepositorySource,
-) -> Result<BTreeMap<String, BlamedCommit>, Problem> {
-    const PROPERTIES_MAX: usize = 1_000;
-
-    let mut by_file = BTreeMap::<&str, Vec<_>>::new();
-    for property in found.properties.iter().take(PROPERTIES_MAX) {
-        by_file
-            .entry(&property.origin.source.name)
-            .or_default()
-            .push(property);
-    }
-
+) -> Result<BTreeMap<Option<Text>, BlamedCommit>, Problem> {
+    let parse = |source| definitions(source, path, rules);
+    let files = BTreeMap::from_iter(wanted.iter().map(|(_, it)| (&it.source.name, &it.source)));
     let mut changes = BTreeMap::new();
-    for (file, properties) in by_file {
-        let lines = properties.iter().map(|it| it.origin.line()).collect();
-        let by_line = repository.blame_lines(revision, file, &lines)?;
-        for property in properties {
-            let mut blamed = by_line[&property.origin.line()].clone();
-            if let Some(file) = file_of_value(&property.origin) {
-                blamed = with_value_file(blamed, &file, revision, repository)?;
+    for (name, source) in files {
+        let own = wanted.iter().filter(|(_, origin)| origin.source.name == *name);
+        let own = BTreeMap::from_iter(own.cloned());
+        let mut values = parse(Arc::clone(source));
+        values.retain(|key, _| own.contains_key(key));
+
+        for (key, mut change) in value_history::last_changes(repository, revision, name, &values, parse)? {
+            // A value that is read from a file also changes with that file.
+            if key.is_some()
+                && let Some(file) = file_of_value(own[&key])
+            {
+                let of_file = repository.last_change(revision, &file)?;
+                change = later(change, of_file, repository)?;
             }
-            changes.insert(property.key.to_str_lossy().into_owned(), blamed);
+            changes.insert(key, change);
         }
     }
     Ok(changes)
 }
 
-/// Returns the last change of a value that is read from a file: that of its line, or of the file if that is later.
-fn with_value_file(
-    of_line: BlamedCommit,
-    file: &str,
-    revision: &Revision,
-    repository: &mut RepositorySource,
-) -> Result<BlamedCommit, Problem> {
-    let of_file = repository.last_change(revision, file)?;
-    later(of_line, of_file, repository)
+/// Returns the properties that one tree file gives a znode. The key `None` is the znode itself, with its type.
+fn definitions(
+    source: Arc<SourceFile>,
+    path: &ZnodePath,
+    rules: &Rules,
+) -> Definitions<Option<Text>, Option<Value>> {
+    let file = treefile::parse_with(source, &rules.parse_limits, &rules.files).0;
+    let Some(found) = layer::origins(&[file], rules, path) else {
+        return Definitions::new();
+    };
+    let definition = |origin: &Origin, value| Definition {
+        line: origin.line(),
+        value,
+        may_span_lines: false,
+    };
+
+    let mut all = Definitions::new();
+    let mut node = definition(&found.nodes[0], None);
+    for property in found.properties {
+        let own = definition(&property.origin, Some(property.value));
+        if own.line == node.line {
+            node.value.clone_from(&own.value);
+        }
+        all.insert(Some(property.key), own);
+    }
+    all.insert(None, node);
+    all
 }
 
 /// Returns the second change if it descends from the first, and otherwise the first.
@@ -181,12 +210,13 @@ fn later(
     Ok(if is_later { second } else { first })
 }
 
-/// Reads and parses the commit's files, which must have no errors, and adds its mounts.
+/// Reads and parses the commit's files, which must have no errors, and adds its mounts. The returned rules have the
+/// files that values name.
 fn parsed(
     rules: &Rules,
     repository: &mut RepositorySource,
     revision: &Revision,
-) -> Result<(Vec<FileTree>, DesiredTree, Vec<DeclaredMount>), Problem> {
+) -> Result<(Vec<FileTree>, DesiredTree, Vec<DeclaredMount>, Rules), Problem> {
     let (files, settings) = repository.read(revision)?;
     let files: Vec<_> = files.into_iter().map(Arc::new).collect();
     let invalid = |errors: usize| {
@@ -230,6 +260,7 @@ fn parsed(
         files.into_iter().map(parse).collect(),
         DesiredTree { ownership, ..desired },
         mounts,
+        rules.clone(),
     ))
 }
 
@@ -256,18 +287,18 @@ fn place_in_mount(
     }
 
     let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
-    // In this layout each znode is a key of one file. A znode without a key of its own gets the line of its
-    // first descendant.
     if mount.layout == Layout::Leaves {
-        let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
-        let read = layer::leaves(&file, mount, &rules.layer_limits);
-        let leaves = read.map(|read| read.leaves).unwrap_or_default();
-        let is_below = |leaf: &&Leaf| rest.is_empty() || leaf.path.starts_with(&format!("{rest}/"));
-        let own = leaves.iter().find(|leaf| leaf.path == rest);
-        let leaf = own.or_else(|| leaves.iter().find(is_below));
-        let line = file.readable().line_at(leaf.map_or(0, |leaf| leaf.at.start));
-        let blamed = repository.blame(revision, &mount.from, line)?;
-        return Ok((mount.from.clone(), line, blamed));
+        let parse = |source| leaf_definition(&source, mount, rest, rules);
+        let wanted = parse(Arc::new(repository.mounted_file(revision, &mount.from)?));
+        let mut changes = value_history::last_changes(repository, revision, &mount.from, &wanted, parse)?;
+        if let Some(change) = changes.remove(rest) {
+            return Ok((mount.from.clone(), wanted[rest].line, change));
+        }
+        return Ok((
+            mount.from.clone(),
+            1,
+            repository.last_change(revision, &mount.from)?,
+        ));
     }
 
     // A znode with both data and children is a directory, with its data in a file inside it.
@@ -291,6 +322,30 @@ fn place_in_mount(
     }
     let blamed = repository.last_change(revision, &file)?;
     Ok((file, 1, blamed))
+}
+
+/// Returns the text of one znode in a file of leaves. A znode without a key of its own has the line of its first
+/// descendant, and no text.
+fn leaf_definition<'a>(
+    source: &Arc<SourceFile>,
+    mount: &Mount,
+    path: &'a str,
+    rules: &Rules,
+) -> Definitions<&'a str, Option<String>> {
+    let read = layer::leaves(source, mount, &rules.layer_limits);
+    let leaves = read.map(|read| read.leaves).unwrap_or_default();
+    let is_below = |leaf: &&Leaf| path.is_empty() || leaf.path.starts_with(&format!("{path}/"));
+    let own = leaves.iter().find(|leaf| leaf.path == path);
+    let Some(leaf) = own.or_else(|| leaves.iter().find(is_below)) else {
+        return Definitions::new();
+    };
+
+    let definition = Definition {
+        line: source.readable().line_at(leaf.at.start),
+        value: own.map(|leaf| leaf.text.clone()),
+        may_span_lines: true,
+    };
+    Definitions::from([(path, definition)])
 }
 
 /// Returns where a mounted znode comes from.

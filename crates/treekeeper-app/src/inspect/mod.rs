@@ -13,6 +13,7 @@ pub mod places;
 pub mod search;
 mod shown_data;
 pub mod trees;
+mod value_history;
 pub(super) mod znode_comparison;
 
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};

@@ -112,7 +112,7 @@ pub struct PropertyReport {
     /// The lines of the files and of the live znode, secrets masked, if the property is a text.
     #[serde(skip)]
     pub lines: [Option<Vec<NumberedLine>>; 2],
-    /// The last change of the property's line, if that was looked up.
+    /// The last change of the property's value, if that was looked up.
     #[serde(skip)]
     pub last_change: Option<ChangeReport>,
 }

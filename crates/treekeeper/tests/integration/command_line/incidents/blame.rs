@@ -86,6 +86,38 @@ fn blame_shows_file_line_commit_and_overridden_definitions() {
 }
 
 #[test]
+fn blame_skips_commits_that_leave_the_value_alone() {
+    let settings = "[[mount]]\nat = '/config'\nfrom = 'a.yaml'\nlayout = 'leaves'\n";
+    let commit = |fixture: &Fixture, name, tree, leaves| {
+        fixture.commit(
+            name,
+            &[("treekeeper.toml", settings), ("a.zk", tree), ("a.yaml", leaves)],
+        )
+    };
+    let fixture = Fixture::new();
+    let leaves = "size: 1\ntext: |\n  one\n  two\n";
+    commit(&fixture, "first", "/crm\n  a = 1\n  b = 1\n", leaves);
+    let leaves = "size: 1\ntext: |\n  one\n";
+    commit(&fixture, "second", "/crm\n  a = 1\n  b = 2\n", leaves);
+    let leaves = "text: |\n  one\nsize:  1  # Why\n";
+    commit(&fixture, "third", "/crm\n    b = 2\n    a = 1  # Why\n", leaves);
+    let leaves = "text: |\n    one\nsize: 1\n";
+    commit(&fixture, "fourth", "/crm \n  b  =  2\n  a  =  1\n", leaves);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+
+    for (arguments, expected) in [
+        (&["blame", "/crm"][..], "<first>"),
+        (&["blame", "/crm", "a"], "<first>"),
+        (&["blame", "/crm", "b"], "<second>"),
+        (&["blame", "/config/size"], "<first>"),
+        (&["blame", "/config/text"], "<second>"),
+    ] {
+        let printed = fixture.printed(arguments);
+        assert!(printed.contains(&format!("commit  {expected}")), "{printed}");
+    }
+}
+
+#[test]
 fn blame_shows_the_sync_that_deployed_a_line() {
     let fixture = Fixture::synced(&[("a.zk", BASE)]);
     let changed = BASE.replace("threads = 1", "threads = 4");

@@ -1,0 +1,81 @@
+//! The commit that last changed a value.
+//!
+//! Git knows only the last change of a line, which may be that of a comment, of white space or of the line's position.
+//! So the search goes on in the commit's parent for as long as the file defines the same value there.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use treekeeper_model::Revision;
+use treekeeper_sources::treefile::SourceFile;
+
+use crate::engine::RepositorySource;
+use crate::git::BlamedCommit;
+use crate::problem::Problem;
+
+/// The most versions of a file that one search reads. Beyond that, a value gets the last change of its line.
+const VERSIONS_MAX: usize = 100;
+
+/// The values that one version of a file defines, by key.
+pub(super) type Definitions<K, V> = BTreeMap<K, Definition<V>>;
+
+/// A value and its place in a file.
+pub(super) struct Definition<V> {
+    pub line: usize,
+    pub value: V,
+    /// Whether other lines can change the value, as in a block of YAML.
+    pub may_span_lines: bool,
+}
+
+/// Returns the last change of each wanted value of a file. `parse` finds the values in another version of it.
+pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
+    repository: &mut RepositorySource,
+    revision: &Revision,
+    file: &str,
+    wanted: &Definitions<K, V>,
+    parse: impl Fn(Arc<SourceFile>) -> Definitions<K, V>,
+) -> Result<BTreeMap<K, BlamedCommit>, Problem> {
+    let mut versions = BTreeMap::<Revision, Definitions<K, V>>::new();
+    // Returns the line on which a commit gives a key its wanted value.
+    let mut line_in = |repository: &mut RepositorySource, commit: &Revision, key: &K| {
+        let is_exhausted = versions.len() >= VERSIONS_MAX;
+        let definitions = match versions.entry(commit.clone()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(_) if is_exhausted => return None,
+            Entry::Vacant(entry) => {
+                // The commit may lack the file, for example before a rename.
+                let source = repository.mounted_file(commit, file).map(Arc::new);
+                entry.insert(source.map(&parse).unwrap_or_default())
+            }
+        };
+        let definition = definitions.get(key)?;
+        (definition.value == wanted[key].value).then_some(definition.line)
+    };
+
+    let mut changes = BTreeMap::new();
+    let lines = Vec::from_iter(wanted.iter().map(|(key, it)| (key, it.line)));
+    let mut pending = BTreeMap::from([(revision.clone(), lines)]);
+    while let Some((revision, keys)) = pending.pop_first() {
+        let lines = keys.iter().map(|(_, line)| *line).collect();
+        let by_line = repository.blame_lines(&revision, file, &lines)?;
+        for (key, line) in keys {
+            let mut change = by_line[&line].clone();
+            if wanted[key].may_span_lines && line_in(repository, &change.commit, key).is_none() {
+                change = BlamedCommit {
+                    line,
+                    ..repository.last_change(&revision, file)?
+                };
+            }
+
+            if let Some(parent) = &change.parent
+                && let Some(line) = line_in(repository, parent, key)
+            {
+                pending.entry(parent.clone()).or_default().push((key, line));
+            } else {
+                changes.insert(key.clone(), change);
+            }
+        }
+    }
+    Ok(changes)
+}

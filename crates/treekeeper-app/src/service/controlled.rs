@@ -259,7 +259,10 @@ impl Service for ClusterService {
     }
 
     async fn facts(&self, tip: Option<&Revision>, cancel: &CancellationToken) -> Result<Facts, Problem> {
-        self.gates()?.fleet.facts(tip, cancel).await
+        self.gates()?
+            .fleet
+            .facts(super::NeededStages::UpToOwn, tip, cancel)
+            .await
     }
 
     async fn members(&self, cancel: &CancellationToken) -> Vec<Member> {

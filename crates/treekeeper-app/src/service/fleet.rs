@@ -23,7 +23,7 @@ use treekeeper_sync::operation::{Failure, Timestamp};
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
 use super::query::{Preview, Purpose, Query, SyncPreview};
-use super::{ClusterService, FleetFacts, FleetGates, Run, blocking};
+use super::{ClusterService, FleetFacts, FleetGates, NeededStages, Run, blocking};
 use crate::config::Overrides;
 use crate::engine;
 use crate::inspect::trees::TreeReader;
@@ -51,15 +51,17 @@ struct DirectFleetFacts {
 impl FleetFacts for DirectFleetFacts {
     fn facts<'a>(
         &'a self,
+        stages: NeededStages,
         tip: Option<&'a Revision>,
         cancel: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>> {
         Box::pin(async move {
             let fleet = FleetSettings::read(&self.overrides)?;
-            let last = fleet
-                .stages
-                .iter()
-                .position(|it| Some(&it.name) == self.stage.as_ref());
+            let mut names = fleet.stages.iter().map(|stage| &stage.name);
+            let last = match stages {
+                NeededStages::UpToOwn => names.position(|name| Some(name) == self.stage.as_ref()),
+                NeededStages::All => None,
+            };
             survey(&fleet, last, tip, cancel).await
         })
     }
@@ -90,6 +92,7 @@ impl FleetFacts for DirectFleetFacts {
 impl FleetFacts for Facts {
     fn facts<'a>(
         &'a self,
+        _: NeededStages,
         _: Option<&'a Revision>,
         _: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>> {

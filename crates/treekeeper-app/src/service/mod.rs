@@ -80,11 +80,20 @@ pub struct FleetGates {
     pub fleet: Arc<dyn FleetFacts>,
 }
 
+/// The stages whose clusters must be read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum NeededStages {
+    /// The cluster's own and the earlier ones, which decide its next commit.
+    UpToOwn,
+    All,
+}
+
 /// The source of the facts by which stages decide.
 pub trait FleetFacts: Send + Sync {
     /// Returns the facts; without a known tip of the branch, after a fetch.
     fn facts<'a>(
         &'a self,
+        stages: NeededStages,
         tip: Option<&'a Revision>,
         cancel: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>>;

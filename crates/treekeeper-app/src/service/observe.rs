@@ -17,7 +17,7 @@ use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::StatusAnswer;
-use super::{ClusterService, Run, blocking, unless};
+use super::{ClusterService, NeededStages, Run, blocking, unless};
 use crate::deploy::sync;
 use crate::engine;
 use crate::engine::Job;
@@ -172,7 +172,7 @@ impl ClusterService {
         let gates = self.gates.as_ref()?;
         let current = known.reading()?.cluster().current();
         let facts = match tip.or(current.as_ref()) {
-            Some(newest) if self.stage().is_some() => gates.fleet.facts(Some(newest), cancel).await.ok()?,
+            Some(newest) if self.stage().is_some() => self.facts_for_status(newest, cancel).await?,
             _ => Facts {
                 members: gates.fleet.members(cancel).await,
                 ..Facts::default()
@@ -197,6 +197,22 @@ impl ClusterService {
         outlook
             .next
             .or(current.map(|commit| SyncTarget { commit, wait: None }))
+    }
+
+    /// Reads the stages up to the cluster's own, and the later ones too if its commit is suspect: a commit that has
+    /// failed there is no target for the rollback.
+    async fn facts_for_status(&self, tip: &Revision, cancel: &CancellationToken) -> Option<Facts> {
+        let gates = self.gates.as_ref()?;
+        let read = |stages| gates.fleet.facts(stages, Some(tip), cancel);
+        let facts = read(NeededStages::UpToOwn).await.ok()?;
+
+        let stage = facts.stage(&self.stage()?.name)?;
+        let current = facts.member(&gates.cluster)?.current();
+        let is_suspect = current.is_some_and(|commit| facts.rejection_warning(stage, commit).is_some());
+        if is_suspect && stage + 1 < facts.stages.len() {
+            return read(NeededStages::All).await.ok();
+        }
+        Some(facts)
     }
 
     /// Returns how this configuration reads the files of a commit.

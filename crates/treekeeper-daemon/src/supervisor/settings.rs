@@ -10,7 +10,7 @@ use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::promotion::health_check::HealthCheck;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::runtime::Tokio;
-use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates};
+use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates, NeededStages};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
 use treekeeper_core::promotion::{Facts, Member};
@@ -69,6 +69,7 @@ struct DaemonFleet {
 impl FleetFacts for DaemonFleet {
     fn facts<'a>(
         &'a self,
+        _: NeededStages,
         tip: Option<&'a Revision>,
         cancel: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>> {

@@ -246,4 +246,6 @@ fn commit_that_failed_in_a_later_stage_is_no_way_back() {
         let status = fixture.run(&format!("status --cluster dev-1 --server http://{address}"));
         status.stdout.contains(&format!("rollback {good:.12}"))
     });
+    let direct = fixture.run("status --cluster dev-1").stdout;
+    assert!(direct.contains(&format!("rollback {good:.12}")), "{direct}");
 }

@@ -165,6 +165,7 @@ impl Driver<'_> {
         self.prefetch = None;
         self.prefetch_without_files(&prefetch);
 
+        let updates = self.updates;
         let git = self.git()?;
         let named = git.idle().filter(|source| !source.is_of_branch);
         let answer = match named.and_then(|source| source.cached_commit_and_root(&known)) {
@@ -173,7 +174,10 @@ impl Driver<'_> {
                 repository,
                 branch: None,
             },
-            None => git.run(move |source| source.fetch_target(&known)).await?,
+            None => {
+                let fetching = git.run(move |source| source.fetch_target(&known));
+                updates.while_fetching(fetching).await?
+            }
         };
 
         self.fetched = Some(answer.revision.clone());

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::stream::{self, Stream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use treekeeper_sync::operation::Event;
+use treekeeper_sync::operation::{Event, FETCH_OVERDUE};
 
 use crate::progress::{Amount, Progress, Work};
 use crate::zk::Session;
@@ -88,6 +88,16 @@ impl Updates {
             done = reading => done,
             never = mirrored => never,
         }
+    }
+
+    /// Awaits a fetch from git, and reports it once if it is overdue.
+    pub(super) async fn while_fetching<T>(&self, fetching: impl Future<Output = T>) -> T {
+        tokio::pin!(fetching);
+        if let Ok(done) = tokio::time::timeout(FETCH_OVERDUE, &mut fetching).await {
+            return done;
+        }
+        self.events(vec![Event::FetchOverdue]).await;
+        fetching.await
     }
 
     /// Sleeps, and reports the wait as progress under `name`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use treekeeper_model::{Revision, whole_seconds};
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::operation::{FETCH_OVERDUE, Failure, Timestamp};
 
 use super::promoter::Promoter;
 use super::runtime::Runtime;
@@ -15,8 +15,6 @@ use crate::promotion::Branch;
 
 /// The shortest time between two fetches, so that a burst of webhooks is coalesced.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);
-/// The time after which the status reports a running fetch as failing, since its timeout can take minutes.
-pub(super) const FETCH_OVERDUE: Duration = Duration::from_secs(15);
 
 /// One branch of one repository.
 pub struct Source {

@@ -19,7 +19,7 @@ use crate::controller::operate::{Backlog, operate};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
-use crate::controller::source::{FETCH_OVERDUE, overdue_fetch};
+use crate::controller::source::overdue_fetch;
 use crate::problem::Problem;
 use crate::report::ending;
 use crate::status::Attempt;
@@ -253,16 +253,16 @@ impl<P: Process> Daemon<P> {
                 {
                     fetched.set(Some(revision.clone()));
                 }
+                if event == operation::Event::FetchOverdue && choice == CommitChoice::Newest {
+                    self.publish_overdue_fetch();
+                }
                 self.pass_on(event).await;
             }
             pending().await
         };
 
         // Only the work ever finishes, and the other futures are dropped with it.
-        let publishing = first(
-            self.publish_fetched(&fetched),
-            Box::pin(self.publish_overdue(choice, &fetched)),
-        );
+        let publishing = self.publish_fetched(&fetched);
         let beside = first(self.cancel_on(&aborts, cancel), first(self.beat(), publishing));
         let done = first(logging, first(Box::pin(work(&mut run)), beside)).await;
 
@@ -304,21 +304,15 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Publishes that the task's own fetch is overdue, if it is. Never returns.
-    async fn publish_overdue<T>(&self, choice: CommitChoice, fetched: &Signal<Option<Revision>>) -> T {
-        self.runtime.sleep(FETCH_OVERDUE).await;
+    /// Shows the running fetch as failing, until its task has a result.
+    fn publish_overdue_fetch(&self) {
         let (known, edition) = self.publisher.known();
-        // The first fetch may be a long clone, and during an outage the task waits for ZooKeeper.
-        let is_overdue = choice == CommitChoice::Newest
-            && fetched.get().is_none()
-            && known.newest.is_some()
-            && known.outage.is_none();
-        if is_overdue && known.git_failure.is_none() {
+        // The first fetch may be a long clone.
+        if known.newest.is_some() && known.git_failure.is_none() {
             let failure = P::Service::git_failure(self.time(), &overdue_fetch());
             self.publisher
                 .amend(edition, |known| known.git_failure = Some(failure));
         }
-        pending().await
     }
 
     async fn pass_on(&self, event: operation::Event) {

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
@@ -20,6 +21,9 @@ use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, 
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
 use crate::solr::{NeededReload, SchemaFinding};
+
+/// The time after which a running fetch is reported, since its timeout can take minutes.
+pub const FETCH_OVERDUE: Duration = Duration::from_secs(15);
 
 /// A log line, exactly as zc.zkdeployment wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +48,8 @@ pub enum Event {
     Planned(Arc<Plan>, Vec<Batch>),
     /// The next write overwrites znodes whose backup has failed.
     Unsaved(Backup),
+    /// Git has not finished a fetch after [`FETCH_OVERDUE`].
+    FetchOverdue,
 }
 
 impl Event {
@@ -53,6 +59,7 @@ impl Event {
             Event::VcsVersion(_)
             | Event::ZkVersion(_)
             | Event::Resyncing
+            | Event::FetchOverdue
             | Event::Importing { .. }
             | Event::Planned(..) => "INFO",
             Event::Unsaved(_) => "WARNING",
@@ -90,6 +97,7 @@ impl fmt::Display for Event {
             Event::Unsaved(backup) => {
                 write!(formatter, "Writing with {}", backup.warning().unwrap_or_default())
             }
+            Event::FetchOverdue => formatter.write_str("Still fetching from git"),
             Event::AllStop => formatter.write_str("ALL STOP, cluster version is None"),
             Event::Planned(plan, batches) => {
                 formatter.write_str(&crate::plan::display::summary(plan, batches))

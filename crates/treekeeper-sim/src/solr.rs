@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use treekeeper_core::controller::Runtime;
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::solr::{Configsets, Nodes, Response, SolrCloud, SolrMessage, Unanswered};
 
 use crate::planted::{Harm, SOLR_CORES, SOLR_FILE};
@@ -250,5 +251,9 @@ impl Configsets for Solr {
 
     fn are_promoted(&self) -> bool {
         true
+    }
+
+    fn time(&self) -> Timestamp {
+        Timestamp::UNIX_EPOCH + Nodes::now(self)
     }
 }

@@ -6,6 +6,7 @@ use treekeeper_model::follow_up::Reload;
 use treekeeper_model::secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 
 use super::collections::{read_collection, read_collections};
@@ -75,6 +76,10 @@ impl Configsets for LiveConfigsets<'_> {
 
     fn are_promoted(&self) -> bool {
         self.is_in_stage
+    }
+
+    fn time(&self) -> Timestamp {
+        Timestamp::now()
     }
 
     fn begin_progress(&self, collections: usize) {

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
-use super::reindex::{BreakingChange, Reindex, Reindexes};
+use super::reindex::{BreakingChange, Marks, Reindex, Reindexes};
 use super::skipped::SkippedReplicas;
 use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
 
@@ -95,6 +95,12 @@ pub struct Reload {
     /// The changes that owe a reindex, until the first attempt has moved them into [`Reindexes`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub breaking: Vec<BreakingChange>,
+    /// When the last of these changes was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broken_at: Option<Timestamp>,
+    /// The bounds for each collection's marks that an attempt has found, until they are moved into [`Reindexes`].
+    #[serde(skip)]
+    pub bounds: BTreeMap<String, Marks>,
     /// Whether Solr has refused the files, and no replica has loaded them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub never_loaded: bool,
@@ -114,6 +120,8 @@ impl Reload {
             doubted_handlers: BTreeSet::new(),
             awaits_reindex: false,
             breaking: Vec::new(),
+            broken_at: None,
+            bounds: BTreeMap::new(),
             never_loaded: false,
         }
     }
@@ -125,6 +133,7 @@ impl Reload {
         self.never_loaded = newer.never_loaded;
         self.awaits_reindex |= newer.awaits_reindex;
         self.breaking.extend(newer.breaking);
+        self.broken_at = newer.broken_at.or(self.broken_at);
         self.is_of_new_commit |= newer.is_of_new_commit;
 
         // A heal or a restore keeps the commit, and so the doubts about it.

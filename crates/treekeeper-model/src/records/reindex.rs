@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::follow_up::Reload;
 use super::history::Kind;
 use crate::{Phrase, Revision, ZnodePath, phrase, printable, thousands};
 
@@ -56,6 +57,15 @@ pub struct Reindex {
     pub formats: Formats,
     /// Oldest first.
     pub batches: Vec<Batch>,
+    /// When the last breaking change was written.
+    #[serde(default)]
+    pub broken_at: Option<Timestamp>,
+    /// For some shards, a version above which every document has the schema of that change; empty once marked.
+    #[serde(default)]
+    pub bounds: Marks,
+    /// Whether the last marks were taken so late that they may include documents of the new schema.
+    #[serde(default)]
+    pub is_marked_late: bool,
     /// The reloads since the schema was last compared with `formats`.
     pub reloads: u32,
     /// Whether the index was seen to hold a field in an old format, or may have, so that it needs a last reload.
@@ -99,22 +109,28 @@ impl Reindexes {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
     }
 
-    /// Records an attempt at the reload of a configset, which loads these changes. A repetition does no harm.
-    pub fn note_reload(&mut self, configset: &ZnodePath, changes: &[BreakingChange]) {
-        for change in changes {
+    /// Records an attempt at the reload of a configset, with its breaking changes. A repetition does no harm.
+    pub fn note_reload(&mut self, reload: &Reload) {
+        for change in &reload.breaking {
             for name in &change.collections {
-                self.open(configset, name, change);
+                self.open(reload, name, change);
             }
         }
         for reindex in &mut self.collections {
-            if reindex.configset == *configset {
-                reindex.reloads = reindex.reloads.saturating_add(1);
-                reindex.obstacle = None;
+            if reindex.configset != reload.configset {
+                continue;
+            }
+            reindex.reloads = reindex.reloads.saturating_add(1);
+            reindex.obstacle = None;
+            for (shard, bound) in reload.bounds.get(&reindex.collection).into_iter().flatten() {
+                // An earlier attempt has the lower bound.
+                reindex.bounds.entry(shard.clone()).or_insert(*bound);
             }
         }
     }
 
-    fn open(&mut self, configset: &ZnodePath, collection: &str, change: &BreakingChange) {
+    fn open(&mut self, reload: &Reload, collection: &str, change: &BreakingChange) {
+        let configset = &reload.configset;
         let is_same =
             |it: &Reindex| it.collection == collection && it.configset.parent() == configset.parent();
         let older = self.collections.extract_if(.., |it| is_same(it)).last();
@@ -136,6 +152,9 @@ impl Reindexes {
             commit: change.commit.clone(),
             formats,
             batches,
+            broken_at: reload.broken_at,
+            bounds: Marks::new(),
+            is_marked_late: false,
             reloads: 0,
             is_confirmed: was_confirmed || !change.unconfirmed.contains(collection),
             handler: None,
@@ -166,7 +185,12 @@ impl Reindex {
         let progress = match self.count {
             Some(DocumentCount { old, total }) => {
                 phrase!(
-                    "{} of {} documents predate {}",
+                    "{}{} of {} documents predate {}",
+                    if self.is_marked_late && old > 0 {
+                        "up to "
+                    } else {
+                        ""
+                    },
                     thousands(old),
                     thousands(total),
                     change

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jiff::Timestamp;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::follow_up::Reload;
 
@@ -22,6 +23,7 @@ pub(super) const REQUEST_MAX: Duration = Duration::from_secs(15);
 
 pub(super) const COLLECTIONS: &str = "/admin/collections";
 pub(super) const CORES: &str = "/admin/cores";
+pub(super) const CORE_STATUS: [(&str, &str); 2] = [("action", "STATUS"), ("indexInfo", "false")];
 
 /// The configured nodes of a SolrCloud, over HTTP or in the simulator.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
@@ -69,6 +71,8 @@ pub trait Configsets {
     async fn mask(&self, configset: &ZnodePath, messages: Vec<&mut SolrMessage>);
     /// Returns whether a commit that passes in this cluster is promoted.
     fn are_promoted(&self) -> bool;
+    /// Returns the time by the clock that dates the writes.
+    fn time(&self) -> Timestamp;
 
     /// Shows that the reload of this many collections begins.
     fn begin_progress(&self, _collections: usize) {}
@@ -109,8 +113,7 @@ pub async fn core_status<N: Nodes>(
     node: &N::Url,
     deadline: Duration,
 ) -> Result<BTreeMap<String, SolrMessage>, SolrError> {
-    let parameters = [("action", "STATUS"), ("indexInfo", "false")];
-    let response = solr.get(node, CORES, &parameters, deadline).await?;
+    let response = solr.get(node, CORES, &CORE_STATUS, deadline).await?;
     response.failed_cores().map_err(|error| error.of(node))
 }
 

@@ -7,6 +7,7 @@ use treekeeper_model::{ZnodePath, printable};
 use super::api::{Configsets, Nodes};
 use super::judge::Evidence;
 use super::probe;
+use super::reindex::load_times::RunningCores;
 use super::round::ReloadRound;
 
 /// The results of one attempt at the owed reloads.
@@ -66,6 +67,7 @@ async fn attempt(
         }
     }
 
+    let cores_before = RunningCores::read(solr, configsets, reloads).await;
     let (mut evidence, silent) = if collections.is_empty() {
         Default::default()
     } else {
@@ -77,6 +79,7 @@ async fn attempt(
         }
         (all, round.silent())
     };
+    let cores_after = RunningCores::read(solr, configsets, reloads).await;
     for (evidence, configset) in evidence.iter_mut().zip(&owners) {
         // Solr's errors can quote a file of the configset, including its secrets.
         let messages = evidence.messages();
@@ -101,13 +104,20 @@ async fn attempt(
         let unknown = clouds
             .get(&reload.configset)
             .and_then(|cloud| cloud.unknown.first());
-        let (step, result) = match judge(reload, &own, unknown, &mut round) {
+        let (mut step, result) = match judge(reload, &own, unknown, &mut round) {
             // The commit is not to blame, but nothing shows that the next stage could load it.
             (step, StepResult::BrokenBefore(why)) if step.done.is_empty() && configsets.are_promoted() => {
                 (step, StepResult::NoVerdict(why))
             }
             judged => judged,
         };
+        if let Some(written) = reload.broken_at {
+            for Evidence { collection, .. } in &own {
+                let bounds = cores_before.bounds(&cores_after, collection, written);
+                step.bounds.insert(collection.name.clone(), bounds);
+            }
+        }
+
         // The change counts as a fix if a collection that was down or broken before has now loaded.
         let has_loaded = |evidence: &&Evidence<'_>| {
             step.done.contains(&evidence.collection.name) && (reload.was_down || evidence.is_fix())

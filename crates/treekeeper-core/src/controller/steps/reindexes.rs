@@ -106,16 +106,18 @@ pub(super) async fn note_reloads(
     let mut reloads = Vec::new();
     for (step, _) in results {
         if let FollowUpStep::Reload(reload) = step {
-            reloads.push((&reload.configset, std::mem::take(&mut reload.breaking)));
+            reloads.push(reload.clone());
+            reload.breaking.clear();
+            reload.bounds.clear();
         }
     }
-    if stored.known_reindexes().is_empty() && reloads.iter().all(|(_, changes)| changes.is_empty()) {
+    if stored.known_reindexes().is_empty() && reloads.iter().all(|reload| reload.breaking.is_empty()) {
         return Ok(());
     }
 
     let change = |record: &mut Reindexes| {
-        for (configset, changes) in &reloads {
-            record.note_reload(configset, changes);
+        for reload in &reloads {
+            record.note_reload(reload);
         }
     };
     follow_ups::update_reindexes(session, change).await

@@ -21,6 +21,9 @@ impl Assembler<'_> {
             change.kind = kind;
             change.commit = self.deployment.map(|it| it.target.revision.clone());
         }
+        for reload in &mut reloads {
+            reload.broken_at = (!reload.breaking.is_empty()).then_some(self.now);
+        }
         let mut steps = Vec::from_iter(reloads.into_iter().map(FollowUpStep::Reload));
 
         // A hook is an `[[after_sync]]` command. It is owed if the plan writes a znode that it matches.

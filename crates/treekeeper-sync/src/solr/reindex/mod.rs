@@ -1,6 +1,7 @@
 //! The check of the owed reindexes: counts the old documents, and reloads a collection once they are gone.
 
 mod documents;
+pub(super) mod load_times;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::{Reload, StepResult};
@@ -15,6 +16,9 @@ use super::schema::{IndexQuery, LiveSchema, outdated, read_indexes};
 
 /// How long a collection that is filling again may keep its size before it counts as full.
 const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(10);
+
+/// The time after a write in which nobody is expected to have reloaded and reindexed.
+const TIMELY_MARK_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 /// A reindex to check.
 pub struct DueReindex {
@@ -202,8 +206,15 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         schema: &LiveSchema,
         formats: &Formats,
     ) -> Result<u64, Uncounted> {
-        let (documents, marks) = Documents::find(self.solr, self.collection, &schema.handlers).await?;
+        let (documents, mut marks) = Documents::find(self.solr, self.collection, &schema.handlers).await?;
+        let bounds = std::mem::take(&mut reindex.bounds);
         if reindex.formats != *formats {
+            for (shard, mark) in &mut marks {
+                *mark = bounds.get(shard).map_or(*mark, |bound| *bound.min(mark));
+            }
+            let age = reindex.broken_at.map(|at| self.terms.now.duration_since(at));
+            reindex.is_marked_late = age.is_some_and(|age| age > TIMELY_MARK_MAX);
+
             let formats = std::mem::replace(&mut reindex.formats, formats.clone());
             reindex.batches.push(Batch { formats, marks });
             reindex.count = None;

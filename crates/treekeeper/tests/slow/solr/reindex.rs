@@ -37,7 +37,7 @@ fn empty(solr: &SolrNode, collection: &str) {
     );
 }
 
-fn retype(shop: &Shop, kind: &str) {
+fn edit_type(shop: &Shop, kind: &str) {
     shop.edit("managed-schema.xml", |text| {
         let (rest, _) = text
             .split_once("<!--end-->")
@@ -45,6 +45,10 @@ fn retype(shop: &Shop, kind: &str) {
             .unwrap();
         format!("{rest}<!--end--><field name='price_i' type='{kind}'/></schema>")
     });
+}
+
+fn retype(shop: &Shop, kind: &str) {
+    edit_type(shop, kind);
     shop.commit_and_sync().expect(3);
     shop.treekeeper
         .run(&["sync", "--allow-reindex", "shop"])
@@ -142,4 +146,44 @@ fn status_follows_both_ways_to_reindex_on_solr_9() {
 #[test]
 fn status_follows_both_ways_to_reindex_on_solr_10() {
     follows_both_ways_to_reindex(SOLR_10);
+}
+
+fn late_count_knows_the_new_documents(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    solr.open_shop(1);
+    for name in ["books", "toys"] {
+        create(&solr, name, "shop");
+        index(&solr, name, 1..=20, true).unwrap();
+    }
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+
+    // The sync cannot reach Solr, and the team goes on without it.
+    let file = shop.treekeeper.home().join(".config/treekeeper/treekeeper.toml");
+    let reachable = std::fs::read_to_string(file).unwrap();
+    shop.treekeeper
+        .configure(&reachable.replace(&solr.url(), &format!("{}-down", solr.url())));
+    edit_type(&shop, "pfloat");
+    shop.commit_and_sync().expect(3);
+    shop.treekeeper
+        .run(&["sync", "--allow-reindex", "shop"])
+        .expect(8);
+    for (name, ids) in [("books", 1..=20), ("toys", 1..=5)] {
+        solr.ask(&format!("admin/collections?action=RELOAD&name={name}"), "");
+        index(&solr, name, ids, true).unwrap();
+    }
+
+    shop.treekeeper.configure(&reachable);
+    shop.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(owed(&shop), "toys 15/20");
+}
+
+#[test]
+fn late_count_knows_the_new_documents_on_solr_9() {
+    late_count_knows_the_new_documents(SOLR_9);
+}
+
+#[test]
+fn late_count_knows_the_new_documents_on_solr_10() {
+    late_count_knows_the_new_documents(SOLR_10);
 }

@@ -3,7 +3,7 @@
 //! Each work is measured next to its baseline in one run on one machine, since only ratios can be trusted. A
 //! real Apache ZooKeeper is started for it, with its disk writes on.
 //!
-//! `cargo bench -p treekeeper --bench budgets -- [ZNODES] [--runs N] [--part NAME]... [--json FILE] [--svg FILE] [--strict]`
+//! `cargo bench -p treekeeper --bench budgets -- [ZNODES] [--runs N] [--part NAME]... [--only TEXT] [--json FILE] [--svg FILE] [--strict]`
 
 // A baseline that cannot be measured is a broken benchmark, and ends it.
 #![allow(clippy::unwrap_used)]
@@ -17,6 +17,7 @@ mod dashboard;
 mod driver;
 mod fleet;
 mod following;
+mod interfaces;
 mod measure;
 mod others;
 #[allow(dead_code, reason = "the slow suite uses the rest")]
@@ -54,8 +55,18 @@ const ZNODES: usize = 100_000;
 const RUNS: usize = 5;
 
 /// The parts of a run that names none, in their order.
-const USUAL_PARTS: [&str; 10] = [
-    "schema", "solr", "rules", "spring", "overlays", "others", "apply", "read", "drift", "fleet",
+const USUAL_PARTS: [&str; 11] = [
+    "schema",
+    "solr",
+    "rules",
+    "spring",
+    "overlays",
+    "others",
+    "apply",
+    "read",
+    "drift",
+    "fleet",
+    "interfaces",
 ];
 /// The parts that run only when they are named.
 const OTHER_PARTS: [&str; 5] = ["million", "acls", "dashboard", "agents", "reload"];
@@ -72,6 +83,8 @@ pub struct Options {
     strict: bool,
     /// All of [`USUAL_PARTS`] if empty.
     parts: Vec<String>,
+    /// A part of the name of the scenarios that `interfaces` measures.
+    only: String,
     json: Option<String>,
     svg: Option<String>,
 }
@@ -86,7 +99,8 @@ impl Options {
     }
 }
 
-const USAGE: &str = "[ZNODES] [--runs N] [--part NAME]... [--json FILE] [--svg FILE] [--strict]";
+const USAGE: &str =
+    "[ZNODES] [--runs N] [--part NAME]... [--only TEXT] [--json FILE] [--svg FILE] [--strict]";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -167,6 +181,7 @@ fn measure_all(options: &Options, report: &mut Report) {
             }
             "drift" => daemon::measure(options, zookeeper, report),
             "fleet" => fleet::measure(options, zookeeper, report),
+            "interfaces" => interfaces::measure(options, zookeeper, report),
             "million" => following::million(options, zookeeper, report),
             "acls" => acls::check(options, &zookeeper.chroot(), &random_tree(options), report),
             "dashboard" => dashboard::measure(options, zookeeper, report),
@@ -218,6 +233,7 @@ fn options(arguments: Vec<String>) -> Result<Options, String> {
         runs: RUNS,
         strict: false,
         parts: Vec::new(),
+        only: String::new(),
         json: None,
         svg: None,
     };
@@ -238,6 +254,7 @@ fn options(arguments: Vec<String>) -> Result<Options, String> {
                     .filter(|part| USUAL_PARTS.iter().chain(&OTHER_PARTS).any(|it| it == part));
                 options.parts.push(part.ok_or("--part wants the name of a part")?);
             }
+            "--only" => options.only = arguments.next().ok_or("--only wants a text")?,
             "--json" => options.json = Some(arguments.next().ok_or("--json wants a file")?),
             "--svg" => options.svg = Some(arguments.next().ok_or("--svg wants a file")?),
             "--runs" => options.runs = number(arguments.next())?,

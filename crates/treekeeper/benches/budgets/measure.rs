@@ -62,7 +62,8 @@ impl Budget {
         Budget::AtMost(1.0 / factor)
     }
 
-    fn is_met(self, value: f64) -> bool {
+    /// Returns whether a result is within the bound.
+    pub fn is_met(self, value: f64) -> bool {
         match self {
             Budget::AtMost(bound) => value <= bound,
             Budget::None => true,

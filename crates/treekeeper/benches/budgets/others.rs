@@ -17,7 +17,7 @@ use crate::{Options, process};
 
 const KAZOO_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/budgets/upload.py");
 /// The round trip to a server in another region.
-const FAR_ROUND_TRIP: Duration = Duration::from_millis(50);
+pub const FAR_ROUND_TRIP: Duration = Duration::from_millis(50);
 
 /// Measures the first sync of many files, and a sync of a few changed ones.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {

@@ -15,6 +15,10 @@ pub enum Shape {
     Spring,
     /// A tree file for each service, and one overlay that writes to every service.
     Overlays,
+    /// A tree file for each team, with branches that are 20 levels deep.
+    Deep,
+    /// One `files` mount of files with 100 kB.
+    LargeValues,
 }
 
 /// A name and its content.
@@ -24,6 +28,8 @@ pub type File = (String, String);
 pub const CONFIGSET_FILES: usize = 50;
 const APPLICATION_ZNODES: usize = 250;
 const SERVICE_ZNODES: usize = 1_000;
+const DEPTH: usize = 20;
+const LARGE_VALUE_LINES: usize = 2_500;
 const SOLR_MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'configs'\nlayout = 'files'\n";
 const SOLR_RULES: &str = "[[validate]]\npaths = ['/configs/*/*.xml']\nformat = 'xml'\n\
                           [[acl.rule]]\npaths = ['/configs/**']\ngrant = { anyone = 'cdrwa' }\n";
@@ -36,7 +42,38 @@ impl Shape {
             Shape::SolrWithRules => "Solr with rules",
             Shape::Spring => "Spring leaves",
             Shape::Overlays => "tree files with overlays",
+            Shape::Deep => "a deep tree",
+            Shape::LargeValues => "large values",
         }
+    }
+
+    /// Returns the top-level znode.
+    pub fn root(self) -> &'static str {
+        match self {
+            Shape::Solr | Shape::SolrWithRules => "/configs",
+            Shape::Spring => "/config",
+            Shape::Overlays | Shape::Deep => "/services",
+            Shape::LargeValues => "/data",
+        }
+    }
+
+    /// Returns znodes that hold data, taken from each of this many groups in turn.
+    pub fn leaves(self, groups: usize) -> impl Iterator<Item = String> {
+        let places = if self == Shape::LargeValues {
+            1
+        } else {
+            CONFIGSET_FILES - 2
+        };
+        (0..groups * places).map(move |index| {
+            let (group, place) = (index % groups, index / groups + 2);
+            match self {
+                Shape::Solr | Shape::SolrWithRules => format!("/configs/c{group}/lang/stopwords_{place}.txt"),
+                Shape::Spring => format!("/config/app{group}/client{}/setting{place}", place / 9 * 9),
+                Shape::Overlays => format!("/services/s{group}/n{place}"),
+                Shape::Deep => format!("/services/s{group}/b{place}{}", "/level".repeat(DEPTH - 1)),
+                Shape::LargeValues => format!("/data/part{group}.csv"),
+            }
+        })
     }
 
     /// Returns how many configsets, applications or services make about this many znodes.
@@ -44,7 +81,8 @@ impl Shape {
         znodes.div_ceil(match self {
             Shape::Solr | Shape::SolrWithRules => CONFIGSET_FILES + 2,
             Shape::Spring => APPLICATION_ZNODES,
-            Shape::Overlays => SERVICE_ZNODES,
+            Shape::Overlays | Shape::Deep => SERVICE_ZNODES,
+            Shape::LargeValues => 1,
         })
     }
 
@@ -67,6 +105,8 @@ impl Shape {
                 files.push(("prod.zkx".to_owned(), format!("/services\n{overlay}")));
                 files.push(("root.zk".to_owned(), "/services\n".to_owned()));
             }
+            Shape::Deep => files.push(("root.zk".to_owned(), "/services\n".to_owned())),
+            Shape::LargeValues => files.push(settings(SOLR_MOUNT.replace("configs", "data"))),
         }
         files
     }
@@ -109,6 +149,25 @@ impl Shape {
                 }
                 (format!("s{group}.zk"), format!("/services/s{group}\n{text}"))
             }
+            Shape::Deep => {
+                for node in 0..SERVICE_ZNODES {
+                    let (branch, level) = (node / DEPTH, node % DEPTH);
+                    let name = if level == 0 {
+                        format!("b{branch}")
+                    } else {
+                        "level".to_owned()
+                    };
+                    let indent = "  ".repeat(level + 1);
+                    let _ = writeln!(text, "{indent}/{name}\n{indent}  weight = {}", value(node));
+                }
+                (format!("s{group}.zk"), format!("/services/s{group}\n{text}"))
+            }
+            Shape::LargeValues => {
+                for line in 0..LARGE_VALUE_LINES {
+                    let _ = writeln!(text, "{line},{},product name {line},in stock", value(line));
+                }
+                (format!("data/part{group}.csv"), text)
+            }
         }
     }
 }
@@ -116,7 +175,8 @@ impl Shape {
 /// Returns the files of a configset besides `solrconfig.xml`; no two files have the same content.
 fn configset(set: usize) -> impl Iterator<Item = File> {
     let field = |field| format!("  <field name='f{set}_{field}' type='string' indexed='true'/>\n");
-    let schema = format!("<schema>\n{}</schema>\n", (0..60).map(field).collect::<String>());
+    let fields: String = (0..60).map(field).collect();
+    let schema = format!("<schema>\n  <fieldType name='string' class='solr.StrField'/>\n{fields}</schema>\n");
     let stopwords = (2..CONFIGSET_FILES).map(move |language| {
         let words = (0..30).map(|word| format!("w{set}x{language}y{word}\n"));
         (

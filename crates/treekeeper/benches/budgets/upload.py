@@ -68,4 +68,5 @@ def main(connect: str, root: str, directory: str) -> None:
     client.stop()
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -9,7 +9,6 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::follow_up::Reload;
 use super::history::Kind;
 use crate::{Phrase, Revision, ZnodePath, phrase, printable, thousands};
 
@@ -109,28 +108,40 @@ impl Reindexes {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
     }
 
-    /// Records an attempt at the reload of a configset, with its breaking changes. A repetition does no harm.
-    pub fn note_reload(&mut self, reload: &Reload) {
-        for change in &reload.breaking {
+    /// Records an attempt at the reload of a configset, which loads these changes, and has found these bounds for the
+    /// marks of each collection. A repetition does no harm.
+    pub fn note_reload(
+        &mut self,
+        configset: &ZnodePath,
+        changes: &[BreakingChange],
+        broken_at: Option<Timestamp>,
+        bounds: &BTreeMap<String, Marks>,
+    ) {
+        for change in changes {
             for name in &change.collections {
-                self.open(reload, name, change);
+                self.open(configset, name, change, broken_at);
             }
         }
         for reindex in &mut self.collections {
-            if reindex.configset != reload.configset {
+            if reindex.configset != *configset {
                 continue;
             }
             reindex.reloads = reindex.reloads.saturating_add(1);
             reindex.obstacle = None;
-            for (shard, bound) in reload.bounds.get(&reindex.collection).into_iter().flatten() {
+            for (shard, bound) in bounds.get(&reindex.collection).into_iter().flatten() {
                 // An earlier attempt has the lower bound.
                 reindex.bounds.entry(shard.clone()).or_insert(*bound);
             }
         }
     }
 
-    fn open(&mut self, reload: &Reload, collection: &str, change: &BreakingChange) {
-        let configset = &reload.configset;
+    fn open(
+        &mut self,
+        configset: &ZnodePath,
+        collection: &str,
+        change: &BreakingChange,
+        broken_at: Option<Timestamp>,
+    ) {
         let is_same =
             |it: &Reindex| it.collection == collection && it.configset.parent() == configset.parent();
         let older = self.collections.extract_if(.., |it| is_same(it)).last();
@@ -152,7 +163,7 @@ impl Reindexes {
             commit: change.commit.clone(),
             formats,
             batches,
-            broken_at: reload.broken_at,
+            broken_at,
             bounds: Marks::new(),
             is_marked_late: false,
             reloads: 0,

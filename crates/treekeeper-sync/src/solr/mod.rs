@@ -23,6 +23,7 @@ mod hidden_edits;
 mod judge;
 mod large_files;
 pub mod layout;
+mod load_times;
 mod loader;
 mod misplaced;
 mod overlay;

@@ -6,8 +6,8 @@ use treekeeper_model::{ZnodePath, printable};
 
 use super::api::{Configsets, Nodes};
 use super::judge::Evidence;
+use super::load_times::RunningCores;
 use super::probe;
-use super::reindex::load_times::RunningCores;
 use super::round::ReloadRound;
 
 /// The results of one attempt at the owed reloads.

@@ -117,7 +117,12 @@ pub(super) async fn note_reloads(
 
     let change = |record: &mut Reindexes| {
         for reload in &reloads {
-            record.note_reload(reload);
+            record.note_reload(
+                &reload.configset,
+                &reload.breaking,
+                reload.broken_at,
+                &reload.bounds,
+            );
         }
     };
     follow_ups::update_reindexes(session, change).await

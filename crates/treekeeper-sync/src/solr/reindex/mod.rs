@@ -1,7 +1,6 @@
 //! The check of the owed reindexes: counts the old documents, and reloads a collection once they are gone.
 
 mod documents;
-pub(super) mod load_times;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::{Reload, StepResult};

@@ -1,4 +1,4 @@
-//! Upper bounds for the marks, from the time at which each core has loaded the new schema.
+//! Upper bounds for the marks of a reindex, from the time at which each core has loaded the new schema.
 //!
 //! The first count can be late, and a team may have reloaded and reindexed by then. A `_version_` holds the time of its
 //! update by the node's clock, so a document whose version is above the start of its core has the core's schema.
@@ -10,15 +10,15 @@ use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::reindex::Marks;
 
-use crate::solr::api::{CORE_STATUS, CORES, Configsets, Nodes, REQUEST_MAX};
-use crate::solr::cloud::Collection;
+use super::api::{CORE_STATUS, CORES, Configsets, Nodes, REQUEST_MAX};
+use super::cloud::Collection;
 
 /// The low bits of a `_version_`, which count the updates of one millisecond.
 const COUNTER_BITS: u32 = 20;
 
 /// The cores on the configured nodes before and after a reload. It is empty unless a reindex may be owed.
 #[derive(Default)]
-pub(in crate::solr) struct RunningCores(BTreeMap<String, Core>);
+pub(super) struct RunningCores(BTreeMap<String, Core>);
 
 struct Core {
     /// The start by our clock, which can be compared with the time of a write.

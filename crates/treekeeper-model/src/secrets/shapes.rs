@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use memchr::memchr_iter;
 use memchr::memmem::find as find_bytes;
+use memchr::{memchr_iter, memchr3};
 
 use super::harmless::{PUBLIC_LABELS, is_placeholder};
 
@@ -93,10 +93,28 @@ const TOKENS: [(&str, usize); 76] = [
     ("{noop}", 1),
 ];
 
+/// The schemes of HTTP's `Authorization` header.
+const SCHEMES: [&str; 4] = ["Bearer ", "Basic ", "bearer ", "basic "];
+
+/// For each first byte of a token or a scheme, a bit for each second byte. This rules out most words at once.
+static STARTS: [u128; 128] = {
+    let mut starts = [0; 128];
+    let mut place = 0;
+    while place < TOKENS.len() + SCHEMES.len() {
+        let start = match place.checked_sub(TOKENS.len()) {
+            None => TOKENS[place].0.as_bytes(),
+            Some(scheme) => SCHEMES[scheme].as_bytes(),
+        };
+        starts[start[0] as usize] |= 1 << start[1];
+        place += 1;
+    }
+    starts
+};
+
 /// Adds the ranges of the secrets in `text` to `found`.
 pub fn find(text: &str, found: &mut Vec<Range<usize>>) {
     // Most texts are short, and have neither the capitals that keys begin with nor an `@`.
-    if text.bytes().any(|byte| matches!(byte, b'B' | b'P' | b'@')) {
+    if memchr3(b'B', b'P', b'@', text.as_bytes()).is_some() {
         pem(text.as_bytes(), found);
         user_information(text, found);
     }
@@ -295,19 +313,16 @@ fn in_token(byte: u8) -> bool {
 /// Finds words with a token prefix, and the credentials after `Bearer` and `Basic`.
 fn tokens(text: &str, found: &mut Vec<Range<usize>>) {
     let bytes = text.as_bytes();
-    let mut before = b' ';
-    let mut at = 0;
-    while at < bytes.len() {
-        let byte = bytes[at];
-        let begins =
-            !before.is_ascii_alphanumeric() && matches!(byte, b'$' | b'{' | b'A'..=b'Z' | b'a'..=b'z');
-        before = byte;
-        if begins && let Some(range) = token(&bytes[at..]) {
+    let mut end = 0;
+    for (at, pair) in bytes.windows(2).enumerate() {
+        let seconds = STARTS.get(usize::from(pair[0])).copied().unwrap_or(0);
+        if seconds.unbounded_shr(pair[1].into()) & 1 == 0 {
+            continue;
+        }
+        let begins_word = at == 0 || (at > end && !bytes[at - 1].is_ascii_alphanumeric());
+        if begins_word && let Some(range) = token(&bytes[at..]) {
             found.push(at + range.start..at + range.end);
-            at += range.end;
-            before = b'x';
-        } else {
-            at += 1;
+            end = at + range.end;
         }
     }
 }
@@ -322,7 +337,7 @@ fn token(word: &[u8]) -> Option<Range<usize>> {
             .count()
     };
 
-    for scheme in [&b"Bearer "[..], b"Basic ", b"bearer ", b"basic "] {
+    for scheme in SCHEMES.map(str::as_bytes) {
         if word.starts_with(scheme) {
             let end = scheme.len() + length(scheme.len());
             let credentials = &word[scheme.len()..end];

@@ -156,28 +156,38 @@ pub fn write_lines(value: &Value, out: &mut String) -> bool {
         _ => None,
     };
     let is_long = |text: &&str| text.len() > LONG_BYTES_MIN && text.contains('\n');
-    let is_plain = |text: &&str| text.chars().all(|it| it.is_ascii() || visible(it));
+    let is_plain = |text: &&str| text.is_ascii() || text.chars().all(|it| it.is_ascii() || visible(it));
     let Some(text) = text.filter(is_long).filter(is_plain) else {
         return false;
     };
 
     out.push_str("'''\\\n");
-    let mut characters = text.chars().peekable();
-    while let Some(character) = characters.next() {
-        let next = characters.peek().copied();
-        match character {
-            '\n' => out.push('\n'),
+    // The bytes between two escapes are copied together.
+    let bytes = text.as_bytes();
+    let mut copied = 0;
+    for (at, &byte) in bytes.iter().enumerate() {
+        if byte > b'\'' && byte != b'\\' && byte != 0x7F {
+            continue;
+        }
+        let next = bytes.get(at + 1);
+        let is_escaped = match byte {
             // Editors remove blanks at the end of a line.
-            ' ' if next == Some('\n') => out.push_str("\\x20"),
+            b' ' => next == Some(&b'\n'),
             // A quote at the end or before another quote could close the string early.
-            '\'' if matches!(next, None | Some('\'')) => out.push_str("\\'"),
-            character => match u8::try_from(character).ok().filter(u8::is_ascii) {
-                Some(b'\'') => out.push('\''),
-                Some(byte) => write_ascii(byte, '\'', out),
-                None => out.push(character),
-            },
+            b'\'' => matches!(next, None | Some(b'\'')),
+            b'\n' | b'!'..=b'&' => false,
+            _ => true,
+        };
+        if is_escaped {
+            out.push_str(&text[copied..at]);
+            copied = at + 1;
+            match byte {
+                b' ' => out.push_str("\\x20"),
+                _ => write_ascii(byte, '\'', out),
+            }
         }
     }
+    out.push_str(&text[copied..]);
     out.push_str("'''");
     true
 }

@@ -121,23 +121,22 @@ pub fn expression_end(bytes: &[u8]) -> Option<usize> {
 /// Returns the bytes before the end quote; a backslash also consumes the next byte.
 fn body_length(bytes: &[u8], quote: u8, quotes: usize) -> Option<usize> {
     let mut at = 0;
-    while at < bytes.len() {
-        match bytes[at] {
-            b'\\' => at += 2,
-            byte if byte == quote
-                && bytes[at..]
-                    .iter()
-                    .take(quotes)
-                    .filter(|byte| **byte == quote)
-                    .count()
-                    == quotes =>
-            {
-                return Some(at);
-            }
-            _ => at += 1,
+    loop {
+        at += memchr::memchr2(b'\\', quote, bytes.get(at..)?)?;
+        if bytes[at] == b'\\' {
+            at += 2;
+        } else if bytes[at..]
+            .iter()
+            .take_while(|byte| **byte == quote)
+            .take(quotes)
+            .count()
+            == quotes
+        {
+            return Some(at);
+        } else {
+            at += 1;
         }
     }
-    None
 }
 
 fn bad_escape(escape: &str, digits: usize) -> ExpressionError {

@@ -51,18 +51,19 @@ pub struct Capture {
 
 /// Returns the edits that make a working copy match the live state of these znodes.
 ///
-/// `read_deployed` returns a file of the deployed commit, or empty content if the commit has no such file.
+/// `before` is the working copy's tree. `read_deployed` returns a file of the deployed commit, or empty content if the commit has no such file.
 ///
 /// # Errors
 /// The errors in the working copy before any edit.
 pub fn capture(
     copy: &WorkingCopy,
+    before: &DesiredTree,
     drift: &[DriftedZnode],
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
 ) -> Result<Capture, Vec<Diagnostic>> {
     let removed = removed_files::find(copy, drift, read_deployed);
     if removed.is_empty() {
-        return edit(copy, drift, read_deployed);
+        return Ok(edit(copy, before, drift, read_deployed));
     }
 
     let decision = |path: &ZnodePath| {
@@ -73,7 +74,7 @@ pub fn capture(
     let mut rest = copy.clone();
     rest.mounts
         .retain(|it| removed.get(&it.mount.at).is_none_or(Result::is_err));
-    let mut capture = edit(&rest, &others, read_deployed)?;
+    let mut capture = edit(&rest, &rest.desired()?, &others, read_deployed);
     for DriftedZnode { path, .. } in below {
         match decision(&path) {
             Some(Ok(file)) => {
@@ -90,13 +91,13 @@ pub fn capture(
 /// Like [`capture`], for drift that removes no file of a directory.
 fn edit(
     copy: &WorkingCopy,
+    before: &DesiredTree,
     drift: &[DriftedZnode],
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
-) -> Result<Capture, Vec<Diagnostic>> {
-    let before = copy.evaluate(&copy.files)?;
+) -> Capture {
     let drift: Vec<_> = drift
         .iter()
-        .map(|it| shared_json::relative(it, &copy.ownership, &before))
+        .map(|it| shared_json::relative(it, &copy.ownership, before))
         .collect();
 
     let is_secret = |drifted: &&DriftedZnode| copy.is_encrypted(&drifted.path);
@@ -110,7 +111,7 @@ fn edit(
     // Each round but the last leaves out at least one more znode.
     loop {
         let mut search = Search {
-            editor: Editor::new(copy, &before),
+            editor: Editor::new(copy, before),
             desired: before.clone(),
             evaluations: 0,
             skipped: BTreeMap::new(),
@@ -122,7 +123,7 @@ fn edit(
         let count = wanted.len();
         for violation in copy
             .checks
-            .violations(&search.desired, Some(&before), &copy.rules.secret_names)
+            .violations(&search.desired, Some(before), &copy.rules.secret_names)
         {
             // A znode that has not drifted breaks a rule by losing its children.
             let has_drifted = drift.iter().any(|it| it.path == violation.path);
@@ -136,30 +137,25 @@ fn edit(
         if wanted.len() == count {
             invalid.append(&mut search.skipped);
             let files = search.editor.edited_files();
-            return Ok(Capture {
+            return Capture {
                 secret_files: secrets::of_edited(&search.editor, &files),
                 files,
                 captured: search.editor.captured,
                 skipped: invalid,
-            });
+            };
         }
     }
 }
 
-/// Returns the drift as a difference from the working copy, so that the live state replaces its edits of these znodes.
-///
-/// # Errors
-/// The errors in the working copy.
-pub fn relative_to_working_copy(
-    copy: &WorkingCopy,
-    drift: &[DriftedZnode],
-) -> Result<Vec<DriftedZnode>, Vec<Diagnostic>> {
-    let ours = working_copy::znodes(&copy.evaluate(&copy.files)?);
+/// Returns the drift as a difference from the working copy's tree, so that the live state replaces its edits of these
+/// znodes.
+pub fn relative_to_working_copy(ours: &DesiredTree, drift: &[DriftedZnode]) -> Vec<DriftedZnode> {
+    let tree = &ours.tree;
     let over = |drifted: &DriftedZnode| DriftedZnode {
-        deployed: ours.get(&drifted.path).cloned(),
+        deployed: tree.find(&drifted.path).map(|id| tree.content(id).data.clone()),
         ..drifted.clone()
     };
-    Ok(drift.iter().map(over).collect())
+    drift.iter().map(over).collect()
 }
 
 /// Orders changes first, then deletions from the leaves up, then new znodes from the root down.

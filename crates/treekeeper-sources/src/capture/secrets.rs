@@ -5,26 +5,24 @@ use std::sync::Arc;
 
 use treekeeper_model::secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
 use treekeeper_model::{
-    Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
+    DesiredTree, Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode,
+    file_path,
 };
 
 use super::editor::{DriftedZnode, Editor};
 use super::shared_json;
 use super::working_copy::{WorkingCopy, source, values};
 use crate::layer::Rules;
-use crate::treefile::{self, Diagnostic, FileProperty, FileValues, SourceFile};
+use crate::treefile::{self, FileProperty, FileValues, SourceFile};
 
 /// Returns the znodes whose live data have a secret that the znode has neither in the deployed commit nor in the
-/// working copy.
-///
-/// # Errors
-/// The errors in the working copy.
+/// working copy, whose tree is `desired`.
 pub fn znodes_with_new_secrets(
     copy: &WorkingCopy,
+    desired: &DesiredTree,
     drift: &[DriftedZnode],
-) -> Result<BTreeSet<ZnodePath>, Vec<Diagnostic>> {
+) -> BTreeSet<ZnodePath> {
     let names = &copy.rules.secret_names;
-    let desired = copy.evaluate(&copy.files)?;
     let ours = |path: &ZnodePath| {
         desired
             .tree
@@ -41,7 +39,7 @@ pub fn znodes_with_new_secrets(
     let mut found = BTreeSet::new();
     for drifted in drift.iter().filter(|it| !copy.is_encrypted(&it.path)) {
         // The keys that an application owns are never written.
-        let DriftedZnode { path, deployed, live } = shared_json::relative(drifted, &copy.ownership, &desired);
+        let DriftedZnode { path, deployed, live } = shared_json::relative(drifted, &copy.ownership, desired);
         let Some(live) = live else { continue };
         if !is_secret_znode(&path, &live, names, versions) {
             continue;
@@ -55,7 +53,7 @@ pub fn znodes_with_new_secrets(
             found.insert(path);
         }
     }
-    Ok(found)
+    found
 }
 
 /// Returns which of a tree file and the files that its values name hold secrets; its nodes are below `above`.

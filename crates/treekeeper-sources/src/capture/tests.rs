@@ -55,7 +55,7 @@ fn run(deployed: &WorkingCopy, ours: &WorkingCopy, changes: &[Change<'_>]) -> (C
         }
     };
     let drift: Vec<DriftedZnode> = changes.iter().map(drifted).collect();
-    let result = capture(ours, &drift, &mut |name| {
+    let result = capture(ours, &ours.desired().unwrap(), &drift, &mut |name| {
         deployed.files.get(name).cloned().unwrap_or_default()
     })
     .unwrap();

@@ -57,6 +57,14 @@ impl WorkingCopy {
         holders.max_by_key(|layer| if *layer == "." { 0 } else { layer.len() })
     }
 
+    /// Returns the desired tree of the working copy.
+    ///
+    /// # Errors
+    /// The errors in its files.
+    pub fn desired(&self) -> Result<DesiredTree, Vec<Diagnostic>> {
+        self.evaluate(&self.files)
+    }
+
     /// Returns the desired tree of the working copy, with these files in place of its own.
     pub(super) fn evaluate(&self, files: &Files) -> Result<DesiredTree, Vec<Diagnostic>> {
         let sources: Vec<SourceFile> = self.tree_files.iter().map(|name| source(files, name)).collect();

@@ -104,7 +104,10 @@ fn captured(extension: &str, keys: usize) -> usize {
         live: Some(b"needs: #quotes"[..].into()),
     };
     let drift: Vec<DriftedZnode> = (0..keys).step_by(20).map(drifted).collect();
-    let result = capture(&copy, &drift, &mut |_| Default::default()).expect("the file is good");
+    let result = capture(&copy, &copy.desired().unwrap(), &drift, &mut |_| {
+        Default::default()
+    })
+    .expect("the file is good");
     assert_eq!(result.captured.len(), drift.len(), "{:?}", result.skipped);
     drift.len()
 }

@@ -231,17 +231,18 @@ fn edits(
     winner: Winner,
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
 ) -> Result<Capture, Vec<Diagnostic>> {
-    let mut withheld = capture::znodes_with_new_secrets(copy, drift)?;
+    let desired = copy.desired()?;
+    let mut withheld = capture::znodes_with_new_secrets(copy, &desired, drift);
     withheld.retain(|path| !named.contains(path));
     let mut wanted = drift.to_vec();
     wanted.retain(|drifted| !withheld.contains(&drifted.path) && !unnameable.contains(&drifted.path));
 
     // Drift that is expressed relative to the working copy replaces its edits.
     if winner == Winner::Live {
-        wanted = capture::relative_to_working_copy(copy, &wanted)?;
+        wanted = capture::relative_to_working_copy(&desired, &wanted);
     }
 
-    let mut capture = capture::capture(copy, &wanted, read_deployed)?;
+    let mut capture = capture::capture(copy, &desired, &wanted, read_deployed)?;
     capture
         .skipped
         .extend(withheld.into_iter().map(|path| (path, Reason::Secret)));

@@ -49,6 +49,8 @@ pub struct GitOptions {
     pub lacks_history: bool,
     /// Object directories whose commits can be read by their ids. Nothing is copied from them into the mirror.
     pub borrowed_objects: Vec<PathBuf>,
+    /// Whether the mirror ends with the command, so that a fetch need not copy the borrowed objects.
+    pub is_temporary: bool,
 }
 
 impl GitOptions {
@@ -69,6 +71,7 @@ impl GitOptions {
             halt: Halt::default(),
             lacks_history: false,
             borrowed_objects: Vec::new(),
+            is_temporary: false,
         })
     }
 

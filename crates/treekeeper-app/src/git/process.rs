@@ -101,6 +101,7 @@ pub(crate) struct Runner {
     url: GitUrl,
     halt: Halt,
     borrowed_objects: Vec<PathBuf>,
+    is_temporary: bool,
     /// Set once the server has answered with a redirect.
     is_redirected: OnceLock<()>,
 }
@@ -114,6 +115,7 @@ impl Runner {
             url: options.url.clone(),
             halt: options.halt.clone(),
             borrowed_objects: options.borrowed_objects.clone(),
+            is_temporary: options.is_temporary,
             is_redirected: OnceLock::new(),
         }
     }
@@ -240,7 +242,8 @@ impl Runner {
             .env("GIT_DEFAULT_REF_FORMAT", "files")
             .env(holder::OWNER, holder::owner());
         // A fetch that saw the borrowed objects would leave them out of the mirror.
-        if matches!(invocation.access, RemoteAccess::Local) && !self.borrowed_objects.is_empty() {
+        let may_borrow = self.is_temporary || matches!(invocation.access, RemoteAccess::Local);
+        if may_borrow && !self.borrowed_objects.is_empty() {
             command.env(
                 "GIT_ALTERNATE_OBJECT_DIRECTORIES",
                 directory_list(&self.borrowed_objects),

@@ -40,6 +40,8 @@ pub struct Snapshot {
     pub lacks_history: bool,
     /// The files outside the sparse checkout of a partial clone, which may lack their data.
     pub omitted: Vec<PathBuf>,
+    /// Whether the commit descends from the clone's whole history.
+    has_history: bool,
 }
 
 impl Snapshot {
@@ -87,6 +89,7 @@ impl Snapshot {
         let tree = run(staging().arg("write-tree"))?;
 
         snapshot.commit(&tree, parent.as_deref())?;
+        snapshot.has_history = parent.is_some();
         Ok(snapshot)
     }
 
@@ -99,6 +102,7 @@ impl Snapshot {
             directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
             lacks_history: false,
             omitted: Vec::new(),
+            has_history: false,
         };
         let bare = snapshot.repository();
         let format = if borrows {
@@ -136,6 +140,7 @@ impl Snapshot {
         let lower = self.commit(&base?, None)?;
         let upper = self.commit(&head?, Some(&lower))?;
         self.lacks_history = false;
+        self.has_history = false;
         Ok([lower, upper])
     }
 
@@ -172,6 +177,11 @@ impl Snapshot {
     /// Returns the bare repository.
     pub fn repository(&self) -> PathBuf {
         self.directory.path().join("worktree.git")
+    }
+
+    /// Returns the objects that the snapshot's mirror borrows, so that it need not copy the clone's history.
+    pub fn lent_objects(&self) -> Option<PathBuf> {
+        self.has_history.then(|| self.repository().join("objects"))
     }
 
     /// Returns a path for the snapshot's mirror, which is removed with the snapshot.

@@ -65,6 +65,8 @@ pub struct Settings {
     stage: Option<Stage>,
     /// Whether the repository is the snapshot of a shallow or partial clone.
     lacks_history: bool,
+    /// The objects that the mirror of a snapshot borrows.
+    lent_objects: Option<std::path::PathBuf>,
     /// Whether a file or the environment sets `allow_from_git`.
     has_allow_from_git: bool,
     /// Whether a flag, a file or the environment sets `git.path`.
@@ -129,6 +131,7 @@ impl Settings {
             section: name.map(str::to_owned),
             stage: stage.flatten(),
             lacks_history: false,
+            lent_objects: None,
             has_allow_from_git: sources.sets(name, "allow_from_git"),
             has_path: overrides.path.is_some() || sources.sets(name, "git.path"),
             has_overlay: overrides.overlay.is_some() || sources.sets(name, "overlay"),
@@ -348,6 +351,8 @@ impl Settings {
         if let Some(stand_in) = &self.stand_in {
             options.borrowed_objects.clone_from(&stand_in.borrowed_objects);
         }
+        options.borrowed_objects.extend(self.lent_objects.clone());
+        options.is_temporary = self.lent_objects.is_some();
         options.check()?;
         options.retries = keys.retries;
         options.retry_pause = duration("git.retry_pause", &keys.retry_pause)?;
@@ -381,6 +386,7 @@ impl Settings {
     /// Reads the default branch of a local repository instead of the configured one, and `path` in it if that is given.
     pub fn replace_repository(&mut self, snapshot: &Snapshot, path: Option<String>) {
         self.lacks_history = snapshot.lacks_history;
+        self.lent_objects = snapshot.lent_objects();
         let keys = &mut self.config.git;
         keys.url = Some(snapshot.repository().to_string_lossy().into_owned());
         keys.branch = Some("worktree".to_owned());

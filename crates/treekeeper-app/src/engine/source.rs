@@ -712,15 +712,6 @@ impl RepositorySource {
         mirror.described(commits).map_err(failure)
     }
 
-    /// Returns the commit that last changed a line of a tree file.
-    ///
-    /// # Errors
-    /// Fails if the mirror cannot be read.
-    pub fn blame(&mut self, revision: &Revision, file: &str, line: usize) -> Result<BlamedCommit, Failure> {
-        let blamed = self.blame_lines(revision, file, &BTreeSet::from([line]))?;
-        Ok(blamed[&line].clone())
-    }
-
     /// Returns the commit that last changed each of these lines of a tree file.
     ///
     /// # Errors
@@ -781,6 +772,18 @@ impl RepositorySource {
         self.mirror_with(revision)?
             .last_change(revision, file)
             .map_err(failure)
+    }
+
+    /// Returns those of these commits that are `ancestor` or descend from it.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be read.
+    pub fn descendants(
+        &mut self,
+        ancestor: &Revision,
+        commits: &[Revision],
+    ) -> Result<BTreeSet<Revision>, Failure> {
+        self.mirror()?.descendants(ancestor, commits).map_err(failure)
     }
 
     /// Returns whether `ancestor` is `descendant` or an ancestor of it.

@@ -93,6 +93,23 @@ impl Mirror {
         }
     }
 
+    /// Returns those of these commits that are `ancestor` or descend from it; not those that the mirror lacks.
+    pub fn descendants(
+        &mut self,
+        ancestor: &Revision,
+        commits: &[Revision],
+    ) -> Result<BTreeSet<Revision>, GitError> {
+        let excluded = format!("^{ancestor}");
+        let mut arguments = vec!["rev-list", "--ancestry-path", "--ignore-missing", &excluded];
+        arguments.extend(commits.iter().map(Revision::as_str));
+        let output = self.repairing(|mirror| mirror.git(arguments.clone(), Input::Empty))?;
+
+        let text = String::from_utf8_lossy(&output);
+        let between = BTreeSet::from_iter(text.lines().chain([ancestor.as_str()]));
+        let found = commits.iter().filter(|commit| between.contains(commit.as_str()));
+        Ok(found.cloned().collect())
+    }
+
     /// Returns whether `ancestor` is `descendant` or an ancestor of it; false if the mirror lacks one of
     /// them.
     pub fn is_behind(&mut self, ancestor: &Revision, descendant: &Revision) -> Result<bool, GitError> {

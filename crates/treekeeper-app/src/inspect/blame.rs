@@ -443,7 +443,10 @@ fn deployed(
         return Ok(None);
     };
     // The change is deployed only if its commit is the deployed one or an ancestor of it.
-    if !repository.is_behind(&blamed.commit, &revision)? {
+    let mut commits = vec![revision.clone()];
+    commits.extend(history.iter().filter_map(|entry| Revision::parse(&entry.commit)));
+    let containing = repository.descendants(&blamed.commit, &commits)?;
+    if !containing.contains(&revision) {
         return Ok(None);
     }
 
@@ -458,7 +461,7 @@ fn deployed(
         let Some(commit) = Revision::parse(&entry.commit) else {
             break;
         };
-        if !repository.is_behind(&blamed.commit, &commit)? {
+        if !containing.contains(&commit) {
             break;
         }
         found = deployed_by(&commit, &entry.by, &entry.at);

@@ -16,8 +16,8 @@ use crate::repository::Repository;
 
 /// Larger plans are not annotated, since users read them only in part.
 const CHANGES_MAX: usize = 200;
-/// The maximum number of lines whose commits are looked up. Each lookup starts a git process.
-const COMMITS_MAX: usize = 20;
+/// The maximum number of files whose commits are looked up. Each lookup starts a git process.
+const BLAMED_FILES_MAX: usize = 5;
 
 /// A line of a tree file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +62,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
         .map(|file| treefile::parse_with(file, &rules.parse_limits, &FileValues::Names).0)
         .collect();
 
+    let mut by_file = BTreeMap::<String, Vec<(&ZnodePath, usize)>>::new();
     for change in &plan.changes {
         let Some(found) = layer::origins(&files, rules, change.path()) else {
             continue;
@@ -76,20 +77,26 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
             continue;
         };
 
-        let file = &origin.source.name;
-        let line = origin.line();
-        // Each lookup starts a git process, so only the first lines get their commit.
-        let blamed = if places.len() < COMMITS_MAX {
-            source.blame(revision, file, line).ok()
-        } else {
-            None
-        };
-        let written = SourceLine {
-            file: escape(file),
-            line,
-            commit: blamed.map(|blamed| (blamed.commit, escape(&blamed.subject))),
-        };
-        places.insert(change.path().clone(), written);
+        let lines = by_file.entry(origin.source.name.clone()).or_default();
+        lines.push((change.path(), origin.line()));
+    }
+
+    for (place, (file, lines)) in by_file.into_iter().enumerate() {
+        let mut blamed = BTreeMap::new();
+        if place < BLAMED_FILES_MAX {
+            let numbers = lines.iter().map(|(_, line)| *line).collect();
+            blamed = source.blame_lines(revision, &file, &numbers).unwrap_or_default();
+        }
+        for (path, line) in lines {
+            let written = SourceLine {
+                file: escape(&file),
+                line,
+                commit: blamed
+                    .get(&line)
+                    .map(|it| (it.commit.clone(), escape(&it.subject))),
+            };
+            places.insert(path.clone(), written);
+        }
     }
     places
 }

@@ -13,7 +13,7 @@ use super::session::Presence;
 use super::{Session, ZkError};
 
 /// Reads in flight at once.
-const IN_FLIGHT_MAX: usize = 64;
+const IN_FLIGHT_MAX: usize = 1_024;
 
 /// Why a backup cannot be read.
 #[derive(Debug, thiserror::Error)]

@@ -15,7 +15,7 @@ use super::acl::{NewAcl, NewAcls, readable, wire_acl};
 use super::{Session, ZkError};
 
 /// ACL reads in flight at once.
-const IN_FLIGHT_MAX: usize = 128;
+const IN_FLIGHT_MAX: usize = 1_024;
 
 /// Returns the znodes that a plan creates.
 fn created(plan: &Plan) -> impl Iterator<Item = &ZnodePath> {
@@ -122,18 +122,31 @@ impl Session {
         }
 
         // Restrict existing znodes before the restored data is written to them.
+        let mut restrictions = Vec::new();
         for path in commitment.plan().parts().1.iter().map(Change::path) {
-            if let Some(saved) = commitment.acls().get(path)
-                && let Some((live, _)) = self.acl_of(path).await?
-                && !live.is_within(saved)
-            {
-                let acl = wire_acl(&saved.restorable(self.is_authenticated).with_admins_of(&live));
-                let set = || self.client.set_acl(path.as_str(), &acl, -1);
-                self.repeat("setting the saved ACL of", path.as_str(), set)
-                    .await?;
-            }
+            restrictions.extend(
+                commitment
+                    .acls()
+                    .get(path)
+                    .map(|saved| self.restrict(path, saved)),
+            );
         }
+        let restricting = stream::iter(restrictions).buffer_unordered(IN_FLIGHT_MAX);
+        restricting.try_collect::<()>().await?;
         Ok(acls)
+    }
+
+    /// Gives a znode its saved ACL, if its current one allows more.
+    async fn restrict(&self, path: &ZnodePath, saved: &Acl) -> Result<(), ZkError> {
+        if let Some((live, _)) = self.acl_of(path).await?
+            && !live.is_within(saved)
+        {
+            let acl = wire_acl(&saved.restorable(self.is_authenticated).with_admins_of(&live));
+            let set = || self.client.set_acl(path.as_str(), &acl, -1);
+            self.repeat("setting the saved ACL of", path.as_str(), set)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Returns the ACLs for treekeeper's own new znodes, and for new children of `/` and of these existing znodes.

@@ -71,6 +71,10 @@ pub async fn drive(
         is_cleaning_up: false,
     };
 
+    if let Some(tree) = operation.imported_tree() {
+        driver.expected_children.complete(&tree);
+    }
+
     let refusing = operation.needs_backup().then(|| operation.mode());
     let mut receipt = operation.run(&mut driver, &mut cache).await;
     updates.events(std::mem::take(&mut driver.events)).await;

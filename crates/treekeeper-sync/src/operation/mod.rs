@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{Intent, Layers, Redaction};
+use treekeeper_model::{DesiredNode, Intent, Layers, Redaction, Tree};
 use treekeeper_sources::layer::Rules;
 
 use self::progress::Progress;
@@ -237,6 +237,32 @@ impl Operation {
         let is_rollback =
             policy.intent == Intent::Rollback || self.restored().is_some_and(|it| it.is_rollback);
         self.context.backup.bytes_max > 0 && !policy.overrides.no_backup && !is_rollback
+    }
+
+    /// Returns the znodes that an import defines, below their ancestors.
+    pub fn imported_tree(&self) -> Option<Tree<DesiredNode>> {
+        let Goal::Edit(options) = &self.goal else {
+            return None;
+        };
+        let Edit::Tree(graft, _) = &options.edit else {
+            return None;
+        };
+        let imported = &graft.desired.tree;
+        let top = imported.content(imported.root());
+
+        let mut tree = Tree::new(top.clone());
+        let mut base = tree.root();
+        for name in options.base.names() {
+            base = tree.add(base, name, top.clone());
+        }
+        let mut waiting = vec![(imported.root(), base)];
+        while let Some((from, to)) = waiting.pop() {
+            for child in imported.children(from) {
+                let copy = tree.add(to, imported.name(child), imported.content(child).clone());
+                waiting.push((child, copy));
+            }
+        }
+        Some(tree)
     }
 
     /// Returns the znodes to put back, if this is a restore.

@@ -30,8 +30,10 @@ use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};
 const PATIENCE: Duration = Duration::from_secs(15);
 
 /// The interval between polls of an action grows from `POLL_MIN` to `POLL_MAX`.
-const POLL_MIN: Duration = Duration::from_millis(100);
+const POLL_MIN: Duration = Duration::from_millis(25);
 const POLL_MAX: Duration = Duration::from_secs(1);
+/// The pause before a read that the daemon has not finished is repeated.
+const READ_PAUSE: Duration = Duration::from_millis(100);
 /// How long a command waits for a plan.
 const READ_MAX: Duration = Duration::from_secs(300);
 /// How long a command waits for an action.
@@ -215,7 +217,7 @@ impl DaemonClient {
             if is_action || !is_unfinished || began.elapsed() > READ_MAX {
                 break reply;
             }
-            tokio::time::sleep(POLL_MIN).await;
+            tokio::time::sleep(READ_PAUSE).await;
         };
 
         let role = reply.headers().get(ROLE_HEADER);

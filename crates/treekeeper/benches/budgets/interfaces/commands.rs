@@ -91,7 +91,7 @@ pub fn measure(cluster: &Cluster, times: &mut Times) {
     // Drift is captured, then overwritten, and then restored from its backup.
     sync(times);
     let edited = cluster.edit_by_hand();
-    run(times, "capture --take-live", MANAGED);
+    run(times, "capture", MANAGED);
     cluster.repository.point_at("main");
     run(times, "sync --repair", USUAL);
     let number = cluster.last_entry();

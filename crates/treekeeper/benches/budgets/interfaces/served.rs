@@ -102,7 +102,7 @@ pub fn measure(cluster: &Cluster, runs: usize, times: &mut Times) {
             }
             let (seconds, page) = paced(|| user.page(&format!("/orders/{form}")));
             times.add("form", form, USUAL, seconds);
-            let (seconds, _) = paced(|| submit(&user, &page));
+            let (seconds, _) = paced(|| user.outcome(&user.post(&page, "")));
             times.add("form", &format!("{form}, submitted"), USUAL, seconds);
         }
         cluster.undo(&edited);
@@ -115,22 +115,6 @@ pub fn measure(cluster: &Cluster, runs: usize, times: &mut Times) {
     }
     daemon.signal("-TERM");
     assert_eq!(daemon.finish().0, 0);
-}
-
-/// Submits a form, and waits for the end of its action. A wait for a condition would add its own pauses.
-fn submit(user: &User, page: &str) {
-    const POLL: Duration = Duration::from_millis(10);
-    const POLLS_MAX: usize = 6_000;
-
-    let response = user.post(page, "");
-    let address = crate::support::forms::between(&response, "location: ", "\r");
-    for poll in 1..POLLS_MAX {
-        if !user.page(&address).contains(">running<") {
-            return;
-        }
-        thread::sleep(POLL.saturating_mul(poll as u32).min(PACE));
-    }
-    panic!("{address} never ends");
 }
 
 fn paced<T>(request: impl FnOnce() -> T) -> (f64, T) {

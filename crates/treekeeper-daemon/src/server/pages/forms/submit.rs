@@ -26,9 +26,10 @@ use crate::server::pages::form::{Form, Place};
 use crate::server::{RequestContext, answer};
 use crate::supervisor::preview::{Preview, consequences};
 
-/// How often, and at which interval, a submission looks for the end of a queued action before it shows it as running.
-const LOOKS_MAX: usize = 50;
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// How often, and at which intervals, a submission looks for the end of a queued action before it shows it as running.
+const LOOKS_MAX: u32 = 55;
+const LOOK_INTERVAL_MIN: Duration = Duration::from_millis(10);
+const LOOK_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// How long a submission waits for the daemon to read the clusters again.
 const REFRESH_MAX: Duration = Duration::from_secs(1);
 
@@ -92,12 +93,12 @@ async fn submit_once(draft: &Draft) -> Response {
         run(draft, &id, request, &previews).await;
     }
 
-    for _ in 0..LOOKS_MAX {
+    for look in 1..=LOOKS_MAX {
         let entries = outcome::entries(&clusters, &id).await;
         if !entries.iter().any(|(_, entry)| entry.is_pending()) {
             break;
         }
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(LOOK_INTERVAL_MAX.min(LOOK_INTERVAL_MIN * look)).await;
     }
     // The next page must not show the state from before the action.
     let mut refreshes = Vec::new();

@@ -1,6 +1,6 @@
 //! Single reads that are sent at once, so that a caller can pipeline many without a task for each.
 
-use treekeeper_wire::message::{Request, Response, Stat};
+use treekeeper_wire::message::{Acl, Request, Response, Stat};
 
 use crate::client::{Client, unexpected};
 use crate::error::Error;
@@ -10,6 +10,7 @@ use crate::session::{Answer, Call};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reading {
     Stat,
+    Acl,
     Data,
     Children,
 }
@@ -18,6 +19,7 @@ pub enum Reading {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Read {
     Stat(Stat),
+    Acl(Vec<Acl>, Stat),
     /// `None` is null.
     Data(Option<Vec<u8>>, Stat),
     Children(Vec<String>),
@@ -30,12 +32,14 @@ impl Client {
         let watch = false;
         let reply = self.call(Call::new(&match reading {
             Reading::Stat => Request::Exists { path, watch },
+            Reading::Acl => Request::GetAcl { path },
             Reading::Data => Request::GetData { path, watch },
             Reading::Children => Request::GetChildren { path, watch },
         }));
         async move {
             Ok(match reply.await? {
                 Answer::Single(Response::Stat(stat)) => Read::Stat(stat),
+                Answer::Single(Response::Acl(acls, stat)) => Read::Acl(acls, stat),
                 Answer::Single(Response::Data(data, stat)) => {
                     Read::Data((!data.is_null()).then(|| data.to_vec()), stat)
                 }

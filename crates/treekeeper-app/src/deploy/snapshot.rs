@@ -9,15 +9,16 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
+use treekeeper_model::{RESERVED_ROOTS, Redaction, ZnodePath, printable, utc};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 use treekeeper_sync::snapshot::Snapshot;
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
 use crate::files::text_file::{read_at_most, too_large};
+use crate::inspect::trees::TreeReader;
 use crate::problem::Problem;
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
+use crate::zk::{self, Session, ZkError};
 
 /// A larger file is not the snapshot of a tree within the limits.
 const BYTES_MAX: usize = 1 << 30;
@@ -37,7 +38,7 @@ pub struct SnapshotOptions<'a> {
 
 /// Takes a snapshot of the managed tree, and of the top-level znode of `besides`.
 ///
-/// Reads the cluster before and after the tree: if a sync wrote in between, reads both again.
+/// Reads the cluster before and after the tree: if a sync wrote in between, reads both again. `trees` only speeds that up.
 ///
 /// # Errors
 /// Fails if the cluster is in an unusable state, and on NoAuth or a lost session.
@@ -45,6 +46,7 @@ pub async fn take(
     session: &Session,
     besides: &ZnodePath,
     taker: &SnapshotOptions<'_>,
+    trees: Option<&TreeReader>,
 ) -> Result<Snapshot, Problem> {
     for _ in 0..READS_MAX {
         let cluster = zk::read_cluster(session, Depth::Hosts).await?;
@@ -65,9 +67,11 @@ pub async fn take(
         let scope = Scope::new(subtrees, Vec::new());
         // Znodes that may not be read are included as unread, so that a plan against the snapshot has the same outcome
         // as one against the live tree.
-        let tree = Tree::new(LiveNode::unread());
-        let expected = ExpectedChildren::default();
-        let live = zk::observe_more(session, tree, &scope, ReadMethod::Batched, &expected).await?;
+        let desired = match trees {
+            Some(trees) => trees.expected_tree(&cluster).await,
+            None => None,
+        };
+        let live = zk::observe_expecting(session, &scope, desired.as_ref()).await?;
         let after = zk::read_cluster(session, Depth::Hosts).await?;
         if (&after.hosts_node, &after.state) == (&cluster.hosts_node, &cluster.state) {
             let taken = utc(taker.now);

@@ -41,14 +41,21 @@ pub struct DoctorOptions<'a> {
     /// The configured lock.
     pub lock: LockStyle,
     pub transaction_bytes_max: usize,
-    /// The subtrees that the newest commit manages.
-    pub scope: Scope,
+    pub newest: NewestCommit,
     /// The local record of the cluster's last seen generation.
     pub memory: Option<GenerationRecord>,
     pub solr: Option<Solr>,
     pub hardening: Option<Hardening>,
     /// This machine's clock, read once the servers have reported the newest write.
     pub clock: fn() -> Timestamp,
+}
+
+/// The znodes of the newest commit.
+#[derive(Default)]
+pub struct NewestCommit {
+    /// The subtrees that it manages.
+    scope: Scope,
+    desired: Option<DesiredTree>,
 }
 
 /// Returns an error as a finding.
@@ -61,8 +68,11 @@ fn finding_of(subject: &'static str, problem: &Problem) -> Finding {
     }
 }
 
-/// Checks git and the repository, if one is configured; also returns the subtrees that its newest commit manages.
-pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules) -> (Vec<Finding>, Scope) {
+/// Checks git and the repository, if one is configured; also returns the znodes of its newest commit.
+pub fn repository(
+    repository: Option<Result<Repository, Problem>>,
+    rules: &Rules,
+) -> (Vec<Finding>, NewestCommit) {
     let git = match git::version() {
         Ok(version) => verdict::git(&version),
         Err(error) => finding_of("git", &error.into()),
@@ -73,12 +83,10 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
             "not configured: sync, plan and drift detection require a repository",
             sentence(&Fix::ConfigureRepository.into(), Command::Sync),
         );
-        return (vec![git, missing], Scope::default());
+        return (vec![git, missing], NewestCommit::default());
     };
 
-    let mut scope = Scope::default();
-    // This becomes a warning if a file cannot be decrypted here, and then replaces the usual finding.
-    let mut sealed = None;
+    let mut newest = NewestCommit::default();
     let started = Instant::now();
     let inspected = repository.and_then(|repository| {
         let mut source = repository.source(None).with_quick_fetch();
@@ -95,18 +103,23 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
         }
         let (desired, errors) = layer::read(&files, with_values.as_ref().unwrap_or(rules));
 
+        let scope = &mut newest.scope;
         let defined = desired.iter().flat_map(|desired| desired.roots.keys());
         scope
             .subtrees
             .extend(defined.map(|root| ZnodePath::root().join(root)));
         scope.subtrees.extend(source.mount_points(&revision, &settings)?);
         scope.ignored = settings.ownership.with(&rules.ownership);
-        if !settings.encrypted.is_empty() {
-            sealed = not_decrypted(source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?);
-        }
+        newest.desired = if settings.encrypted.is_empty() && settings.mounts.is_empty() {
+            desired
+        } else {
+            source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?
+        };
         Ok((revision, took, (files.len(), settings.mounts.len()), errors.len()))
     });
 
+    // The warning about a file that cannot be decrypted here replaces the usual finding.
+    let sealed = newest.desired.as_ref().and_then(not_decrypted);
     let repository = sealed.unwrap_or_else(|| match inspected {
         Err(problem) => finding_of("repository", &problem),
         Ok((revision, _, (0, 0), _)) => Finding::warning(
@@ -136,12 +149,11 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
             ),
         ),
     });
-    (vec![git, repository], scope)
+    (vec![git, repository], newest)
 }
 
 /// Returns a warning if this machine cannot decrypt a file: it can review commits, but not sync them.
-fn not_decrypted(desired: Option<DesiredTree>) -> Option<Finding> {
-    let desired = desired?;
+fn not_decrypted(desired: &DesiredTree) -> Option<Finding> {
     let (file, why) = desired
         .encrypted
         .values()
@@ -163,9 +175,11 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         request_timeout: subject.connection.request_timeout.min(REQUEST_MAX),
         ..subject.connection.clone()
     };
-    let servers = zk::servers(&options).await;
-    let started = Instant::now();
-    let opened = Session::open(&options).await;
+    let opening = async {
+        let started = Instant::now();
+        (Session::open(&options).await, started.elapsed())
+    };
+    let (servers, (opened, opening_time)) = tokio::join!(zk::servers(&options), opening);
     let product = if opened.as_ref().is_ok_and(Session::is_keeper) {
         Product::Keeper
     } else {
@@ -184,19 +198,21 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         }
     };
     findings.push(verdict::session(
-        started.elapsed(),
+        opening_time,
         options.session_timeout,
         session.timeout(),
         product,
     ));
 
-    if let Err(problem) = check_on_session(subject, &options, &session, &mut findings).await {
-        findings.push(finding_of("session", &problem));
-    }
-    session.close().await;
-
-    // This probe opens its own session, because the server may drop the connection.
-    findings.push(large_requests(subject.transaction_bytes_max, &options, product).await);
+    let on_session = async {
+        if let Err(problem) = check_on_session(subject, &options, &session, &mut findings).await {
+            findings.push(finding_of("session", &problem));
+        }
+        session.close().await;
+    };
+    let large = large_requests(subject.transaction_bytes_max, &options, product);
+    let ((), large) = tokio::join!(Box::pin(on_session), Box::pin(large));
+    findings.push(large);
     findings
 }
 
@@ -248,24 +264,21 @@ async fn check_on_session(
 
     // Check the roots that are managed now, and those that the newest commit defines.
     let mut managed = cluster::managed(cluster);
-    managed.extend(subject.scope.subtrees.iter().cloned());
+    managed.extend(subject.newest.scope.subtrees.iter().cloned());
     managed.sort();
     managed.dedup();
-    findings.extend(permissions(subject, options, session, cluster, &managed).await?);
-    if !session.is_keeper() {
-        findings.push(quotas(options, session.chroot(), &managed).await);
-    }
-
-    let contenders = zk::contenders(session, LockStyle::Both).await?;
+    let (permissions, quotas, contenders, lock_nodes, newest) = tokio::join!(
+        Box::pin(permissions(subject, options, session, cluster, &managed)),
+        quotas(options, session, &managed),
+        zk::contenders(session, LockStyle::Both),
+        zk::lock_nodes(session),
+        zk::newest_write_ms(session),
+    );
+    findings.extend(permissions?);
+    findings.extend(quotas);
     findings.push(cluster::lock_style(cluster, subject.lock));
-    findings.push(cluster::syncers(
-        subject.lock,
-        &contenders,
-        zk::lock_nodes(session).await?,
-    ));
-
-    let newest = zk::newest_write_ms(session).await?;
-    findings.push(verdict::clock(newest, (subject.clock)().as_millisecond()));
+    findings.push(cluster::syncers(subject.lock, &contenders?, lock_nodes?));
+    findings.push(verdict::clock(newest?, (subject.clock)().as_millisecond()));
     if let Some(solr) = &subject.solr {
         findings.extend(solr::findings(solr, session).await?);
     }
@@ -294,18 +307,30 @@ async fn permissions(
             .map(|queue| ZnodePath::fixed(queue.directory())),
     );
 
+    let roots = subject
+        .newest
+        .scope
+        .subtrees
+        .iter()
+        .map(|path| &path.as_str()[1..]);
+    let scope = Scope::of_roots(roots).ignoring(&subject.newest.scope.ignored);
+    let places = [&[ZnodePath::root()][..], managed].concat();
     // `reach` has our permissions on the znodes that a sync writes, and lists those open to anyone.
-    let mut reach = zk::reach(session, &nodes).await?;
-    let own = zk::own_znodes(session, cluster.hosts_path.path()).await?;
+    let (reach, own, acls, tree, is_reader, restricted) = tokio::join!(
+        zk::reach(session, &nodes),
+        zk::own_znodes(session, cluster.hosts_path.path()),
+        zk::read_acls(session, &nodes),
+        zk::observe_expecting(session, &scope, subject.newest.desired.as_ref()),
+        zk::is_reader(session),
+        zk::restricted_in(session, &places),
+    );
+    let (mut reach, own, mut acls, tree) = (reach?, own?, acls?, tree?);
     hardening::add_open(&mut reach.open, &own);
-    let mut acls = zk::read_acls(session, &nodes).await?;
     acls.extend(
         own.iter()
             .filter_map(|znode| Some((znode.path.clone(), znode.acl.clone()?))),
     );
-    let roots = subject.scope.subtrees.iter().map(|path| &path.as_str()[1..]);
-    let scope = Scope::of_roots(roots).ignoring(&subject.scope.ignored);
-    let tree = zk::observe_past_denials(session, &scope).await?;
+
     let decrypted = cluster.state.decrypted();
     let secret = tree
         .walk()
@@ -318,7 +343,6 @@ async fn permissions(
         return Ok(vec![hardening::not_enforced(&enforcement, is_relied_on)]);
     }
     // In a hardened cluster, an identity that is not a syncer is expected to lack write permission.
-    let is_reader = zk::is_reader(session).await;
     findings.push(if is_reader {
         hardening::not_a_syncer()
     } else {
@@ -340,20 +364,22 @@ async fn permissions(
         subject.hardening.as_ref()
     };
     findings.extend(hardening::findings(configured, subject.lock, session, &own).await?);
-    let places = [&[ZnodePath::root()][..], managed].concat();
-    findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
+    findings.push(cluster::new_acls(restricted));
     Ok(findings)
 }
 
 /// Quotas are above every chroot, so reading them needs a session without one.
-async fn quotas(options: &SessionOptions, chroot: &str, managed: &[ZnodePath]) -> Finding {
+async fn quotas(options: &SessionOptions, session: &Session, managed: &[ZnodePath]) -> Option<Finding> {
+    if session.is_keeper() {
+        return None;
+    }
     let request = async {
-        let session = Session::open(&options.without_chroot()).await?;
-        let found = zk::quotas(&session, chroot, managed).await;
-        session.close().await;
+        let bare = Session::open(&options.without_chroot()).await?;
+        let found = zk::quotas(&bare, session.chroot(), managed).await;
+        bare.close().await;
         found
     };
-    cluster::quotas(request.await)
+    Some(cluster::quotas(request.await))
 }
 
 /// Sends a request that is as large as the largest transaction and is built to be refused. It uses a separate session,

@@ -17,7 +17,9 @@ impl Subtree {
     /// Fails if the session is lost.
     pub async fn acls(&self, session: &Session) -> Result<LiveAcls, ZkError> {
         let paths = self.tree.walk_from(self.node()).map(|id| self.tree.path(id));
-        live_acls(session, paths.collect()).await
+        let paths = self.path.parent().into_iter().chain(paths);
+        let found = zk::complete_acls(session, &self.seen_acls, &self.tree, paths).await?;
+        Ok(LiveAcls(found))
     }
 
     /// Returns rules that describe all ACLs.

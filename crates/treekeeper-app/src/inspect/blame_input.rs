@@ -5,11 +5,11 @@ use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::Neighbors;
-use treekeeper_model::{LiveNode, LiveTree, Ownership, Properties, Tree, ZnodePath, decode};
+use treekeeper_model::{LiveNode, LiveTree, Ownership, Properties, ZnodePath, decode};
 use treekeeper_sync::operation::{Depth, Scope};
 
 use crate::problem::Problem;
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
+use crate::zk::{self, Session, ZkError};
 
 /// A live znode, with the cluster's state and deployment history.
 pub struct BlameInput {
@@ -39,9 +39,7 @@ impl BlameInput {
             .collect();
         entries.sort_by_key(|(number, _)| *number);
         let scope = Scope::new(Vec::new(), [vec![path.clone()], Neighbors::paths(path)].concat());
-        let empty = Tree::new(LiveNode::unread());
-        let expected = ExpectedChildren::default();
-        let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+        let tree = zk::observe_expecting(session, &scope, None).await?;
         let node = tree.find(path).map(|id| tree.content(id).clone());
         Ok(BlameInput {
             path: path.clone(),

@@ -16,7 +16,9 @@ pub mod trees;
 mod value_history;
 pub(super) mod znode_comparison;
 
-use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};
+use std::collections::BTreeMap;
+
+use treekeeper_core::adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
 use treekeeper_core::report::exposure::Exposure;
 use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
@@ -31,7 +33,7 @@ use treekeeper_sources::treefile::{
 use treekeeper_sync::operation::Scope;
 
 use super::problem::Problem;
-use crate::zk::{self, ReadMethod, Session, SessionOptions, ZkError};
+use crate::zk::{self, ReadMethod, SeenAcls, Session, SessionOptions, ZkError};
 
 /// A live subtree.
 pub struct Subtree {
@@ -39,6 +41,7 @@ pub struct Subtree {
     path: ZnodePath,
     /// `None` if the state, which lists these znodes, is unreadable.
     decrypted: Option<SecretPaths>,
+    seen_acls: SeenAcls,
 }
 
 /// Warnings about the applications that use an exported subtree.
@@ -55,7 +58,26 @@ impl Subtree {
     /// # Errors
     /// Fails if the znode does not exist, on NoAuth for the znode itself, or if the session is lost.
     pub async fn read(session: &Session, path: &ZnodePath) -> Result<Subtree, Problem> {
-        let mut tree = zk::observe_permitted(session, path).await?;
+        let tree = zk::observe_permitted(session, path, None).await?;
+        Subtree::of(session, path, tree, SeenAcls::default()).await
+    }
+
+    /// Like [`Subtree::read`], for a caller that also needs the ACLs, which then take few further requests.
+    ///
+    /// # Errors
+    /// See [`Subtree::read`].
+    pub async fn read_with_acls(session: &Session, path: &ZnodePath) -> Result<Subtree, Problem> {
+        let acls = SeenAcls::default();
+        let tree = zk::observe_permitted(session, path, Some(&acls)).await?;
+        Subtree::of(session, path, tree, acls).await
+    }
+
+    async fn of(
+        session: &Session,
+        path: &ZnodePath,
+        mut tree: LiveTree,
+        seen_acls: SeenAcls,
+    ) -> Result<Subtree, Problem> {
         // A backup part that starts with `FORMAT_2` includes the saved ACL. Mask it if it has password
         // hashes.
         let masked = |id| Some((id, without_hashes(&tree.path(id), &tree.content(id).data)?));
@@ -77,6 +99,7 @@ impl Subtree {
                 tree,
                 path,
                 decrypted,
+                seen_acls,
             });
         }
 
@@ -156,9 +179,10 @@ impl Subtree {
         options: &SessionOptions,
         secret_names: &SecretNames,
     ) -> Result<Exposure, Problem> {
-        let below = self.tree.walk_from(self.node()).map(|id| self.tree.path(id));
-        let paths: Vec<ZnodePath> = self.path.parent().into_iter().chain(below).collect();
-        let acls = zk::read_acls(session, &paths).await?;
+        let mut acls = BTreeMap::new();
+        for (path, found) in self.acls(session).await?.0 {
+            acls.extend(found.into_acl().map(|acl| (path, acl)));
+        }
         let enforcement = zk::enforcement(session, options, acls.clone()).await?;
         Ok(Exposure::of(
             &self.tree,
@@ -180,6 +204,7 @@ impl Subtree {
         let adopter = Adopter {
             rules,
             exclusion: &|_| None,
+            depth: AdoptionDepth::RuntimeState,
         };
         let within = Some(&self.path).filter(|path| !path.is_root());
         let (roots, mut state) = adopter.adopt_all(&mut self.tree.clone(), &mut survey, within);

@@ -2,7 +2,7 @@
 //! confirm a guess.
 
 use treekeeper_core::report::znode::{Hit, HitLine, SearchReport};
-use treekeeper_model::{LiveNode, Tree, decode, printable};
+use treekeeper_model::{decode, printable};
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines_among};
 
@@ -10,7 +10,7 @@ use super::browse::readable_cluster;
 use super::shown_data::{Masks, ShownData};
 use super::trees::TreeReader;
 use crate::problem::Problem;
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
+use crate::zk::{self, Session};
 
 /// The maximum number of search results, and of the lines of each.
 const HITS_MAX: usize = 200;
@@ -33,9 +33,8 @@ pub async fn search(session: &Session, text: &str, trees: &TreeReader) -> Result
     let cluster = readable_cluster(session).await?;
     let roots = cluster.state.state().map(|state| &*state.roots);
     let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
-    let empty = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
-    let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+    let desired = trees.expected_tree(&cluster).await;
+    let tree = zk::observe_expecting(session, &scope, desired.as_ref()).await?;
     let masks = Masks::read(
         session,
         trees,
@@ -112,6 +111,13 @@ impl Pattern {
     }
 
     fn lines(&self, text: Vec<NumberedLine>) -> Vec<HitLine> {
+        // Most texts have no hit, which one search of all lines shows.
+        let whole = Vec::from_iter(text.iter().map(|(_, line)| line.as_str())).join("\n");
+        let whole = unquoted(&whole);
+        if !self.plain.split('=').all(|word| whole.contains(word)) {
+            return Vec::new();
+        }
+
         let mut found = Vec::new();
         for (number, line) in text {
             if self.is_in(&line) {
@@ -144,6 +150,11 @@ impl Pattern {
 
 /// Returns a text without the differences between notations, so that `"max": 50` and `max=50` both equal `max = 50`.
 fn plain(text: &str) -> String {
-    let unquoted = text.to_lowercase().replace(['"', '\'', '\\'], "");
-    Vec::from_iter(unquoted.split([':', '=']).map(str::trim)).join("=")
+    Vec::from_iter(unquoted(text).split([':', '=']).map(str::trim)).join("=")
+}
+
+fn unquoted(text: &str) -> String {
+    let mut bytes = text.to_lowercase().into_bytes();
+    bytes.retain(|byte| !matches!(byte, b'"' | b'\'' | b'\\'));
+    String::from_utf8(bytes).unwrap_or_else(|_| unreachable!("only ASCII was removed"))
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
@@ -111,6 +112,15 @@ impl TreeReader {
                 .tree_in_mirror(&commit, &self.rules)?)
         };
         blocking(read).await.ok()?
+    }
+
+    /// Returns the tree that a cluster's znodes most likely have, if the mirror has it. It only speeds up a read.
+    pub async fn expected_tree(&self, cluster: &ClusterReading) -> Option<DesiredTree> {
+        // Looking into a mirror that does not exist would clone it.
+        if !self.repository.mirror().exists() {
+            return None;
+        }
+        self.clone().mirrored_tree(cluster.deployed()?).await
     }
 
     /// Returns the names that are secret in addition to the built-in ones.

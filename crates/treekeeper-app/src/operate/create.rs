@@ -179,7 +179,10 @@ impl Creation<'_> {
         audit::record_or_warn(session, &entry.concluded(&conclusion, Timestamp::now()), &request).await;
         result?;
 
-        let files = FileSet::of_live(&zk::observe_permitted(session, &configset).await?, &configset);
+        let files = FileSet::of_live(
+            &zk::observe_permitted(session, &configset, None).await?,
+            &configset,
+        );
         let mut warnings = Vec::new();
         for warning in solr::try_handlers(self.solr, &wanted.name, files).await {
             warnings.push(configsets.masked(&configset, &warning).await);

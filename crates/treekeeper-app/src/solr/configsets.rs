@@ -57,7 +57,7 @@ impl Configsets for LiveConfigsets<'_> {
     }
 
     async fn files(&self, configset: &ZnodePath) -> Option<FileSet> {
-        let live = zk::observe_permitted(self.session, configset).await.ok()?;
+        let live = zk::observe_permitted(self.session, configset, None).await.ok()?;
         Some(FileSet::of_live(&live, configset))
     }
 
@@ -118,7 +118,7 @@ impl LiveConfigsets<'_> {
         if self.decrypted.has_any_within(configset) {
             return None;
         }
-        let files = zk::observe_permitted(self.session, configset).await.ok()?;
+        let files = zk::observe_permitted(self.session, configset, None).await.ok()?;
         if files
             .find(configset)
             .is_some_and(|top| files.walk_from(top).any(|id| files.content(id).is_unread()))

@@ -168,6 +168,20 @@ impl NewAcls {
     }
 }
 
+/// Returns the ACL of a reply.
+pub(super) fn acl_of_entries(entries: Vec<wire::Acl>) -> Acl {
+    // ClickHouse Keeper reports an open ACL as empty.
+    if entries.is_empty() {
+        return Acl::open();
+    }
+    let convert = |entry: wire::Acl| AclEntry {
+        scheme: entry.identity.scheme,
+        id: entry.identity.id,
+        permissions: entry.permissions.0,
+    };
+    Acl(entries.into_iter().map(convert).collect())
+}
+
 /// Converts an ACL to the form of the wire protocol.
 pub(super) fn wire_acl(acl: &Acl) -> Vec<wire::Acl> {
     let convert =

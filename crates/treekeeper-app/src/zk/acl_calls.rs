@@ -6,17 +6,17 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::acl::{Acl, AclEntry, Identity};
-use treekeeper_model::{LiveNode, Subtrees, Tree, ZnodePath, Zxid};
+use treekeeper_model::acl::{Acl, Identity};
+use treekeeper_model::{LiveTree, Subtrees, ZnodePath, Zxid};
 use treekeeper_sync::exchange::ZkReply;
 use treekeeper_sync::operation::{Scope, Survey};
 use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl, SetAcl};
 use treekeeper_zookeeper as wire;
 use treekeeper_zookeeper::{Error, ErrorCode, Stat};
 
-use super::acl::wire_acl;
+use super::acl::{acl_of_entries, wire_acl};
 use super::error::op_fault;
-use super::{ExpectedChildren, ReadMethod, Session, ZkError, observe_more, top_level};
+use super::{SeenAcls, Session, ZkError, observe_expecting, top_level};
 
 /// The reads that share a deadline; two such groups are in flight.
 const READ_TOGETHER_MAX: usize = 512;
@@ -54,6 +54,29 @@ pub async fn found_acls(session: &Session, paths: &[ZnodePath]) -> Result<Vec<Fo
         }
     }
     Ok(found)
+}
+
+/// Returns the ACLs of these znodes, and reads only those that were not seen while `tree` was read.
+///
+/// # Errors
+/// A lost session or the request deadline.
+pub async fn complete_acls(
+    session: &Session,
+    seen: &SeenAcls,
+    tree: &LiveTree,
+    paths: impl IntoIterator<Item = ZnodePath>,
+) -> Result<BTreeMap<ZnodePath, FoundAcl>, ZkError> {
+    let mut found = Vec::new();
+    let mut missing = Vec::new();
+    for path in paths {
+        match seen.current(tree, &path) {
+            Some(acl) => found.push((path, FoundAcl::Present(acl))),
+            None => missing.push(path),
+        }
+    }
+
+    let read = found_acls(session, &missing).await?;
+    Ok(found.into_iter().chain(missing.into_iter().zip(read)).collect())
 }
 
 /// Returns the ACLs of znodes, except those that are absent or that we may not read.
@@ -111,16 +134,7 @@ pub async fn survey(session: &Session, scope: Scope) -> Result<Survey, ZkError> 
         .filter(|path| !covered.covers(path))
         .collect();
 
-    let empty = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
-    let outside = observe_more(
-        session,
-        empty,
-        &Scope::new(subtrees, nodes),
-        ReadMethod::Batched,
-        &expected,
-    )
-    .await?;
+    let outside = observe_expecting(session, &Scope::new(subtrees, nodes), None).await?;
     Ok(Survey {
         session: session.identities().await?,
         outside,
@@ -131,16 +145,7 @@ impl Session {
     /// Requests the ACL and the stat of a znode once.
     pub(super) async fn get_acl(&self, path: &str) -> Result<(Acl, Stat), Error> {
         let (entries, stat) = self.client.get_acl(path).await?;
-        let convert = |entry: wire::Acl| AclEntry {
-            scheme: entry.identity.scheme,
-            id: entry.identity.id,
-            permissions: entry.permissions.0,
-        };
-        // ClickHouse Keeper reports an open ACL as empty.
-        if entries.is_empty() {
-            return Ok((Acl::open(), stat));
-        }
-        Ok((Acl(entries.into_iter().map(convert).collect()), stat))
+        Ok((acl_of_entries(entries), stat))
     }
 
     /// Like [`Session::get_acl`], but an absent znode and a hidden ACL are answers.

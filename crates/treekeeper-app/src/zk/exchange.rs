@@ -17,7 +17,7 @@ use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, 
 use super::acl::{NewAcls, wire_acl};
 use super::answer::{found, stat_of};
 use super::error::{about, op_fault};
-use super::read::observe_past_denials;
+use super::read::observe_expecting;
 use super::{ReadMethod, Session, ZkError, observe};
 
 /// The polling interval for a znode that may not be read: servers do not report its changes.
@@ -49,7 +49,7 @@ impl Session {
                     self.send_until(&request, origin + deadline).await?
                 }
                 ExchangeStep::Observe(scope, Need::Permitted) => {
-                    ZkReply::Tree(Box::new(observe_past_denials(self, &scope).await?))
+                    ZkReply::Tree(Box::new(observe_expecting(self, &scope, None).await?))
                 }
                 ExchangeStep::Observe(scope, need) => {
                     match observe(self, &scope, ReadMethod::Batched).await {

@@ -34,6 +34,7 @@ mod playground;
 mod probe;
 mod read;
 mod round_trip;
+mod seen_acls;
 mod servers;
 mod session;
 mod tree_watch;
@@ -42,7 +43,7 @@ mod watch;
 
 pub use access::{PermissionCheck, denied, identities, reach};
 pub use acl::NewAcl;
-pub use acl_calls::{found_acls, read_acls, survey};
+pub use acl_calls::{complete_acls, found_acls, read_acls, survey};
 pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store};
 pub use cluster::{decrypted, decrypted_below, read_cluster, read_links, synced_layers};
 pub use commit::{check_on_server, commit};
@@ -65,9 +66,10 @@ pub use probe::{
     check_ephemerals, newest_write_ms, persistent_watches, quotas, round_trip, servers, supports_multi_read,
 };
 pub use read::{
-    ExpectedChildren, child_names, has_lost_children, observe, observe_more, observe_past_denials,
-    observe_permitted, top_level,
+    ExpectedChildren, child_names, has_lost_children, observe, observe_expecting, observe_more,
+    observe_permitted, observe_with_acls, top_level,
 };
+pub use seen_acls::SeenAcls;
 pub use servers::split;
 pub use session::{Session, SessionKey};
 pub use treekeeper_sync::exchange::ReadMethod;

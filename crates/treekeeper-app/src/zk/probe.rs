@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
 use treekeeper_model::{ZnodePath, printable};
 use treekeeper_zookeeper::{Acl, CreateMode, End, Error, ErrorCode, MultiRead, MultiWrite};
@@ -15,7 +15,7 @@ use super::session::Presence;
 use super::{Session, SessionOptions, ZkError};
 
 /// Round trips that are measured.
-const ROUND_TRIPS: usize = 5;
+const ROUND_TRIPS: usize = 3;
 /// Managed roots that are checked: more would take longer and show nothing new.
 const ROOTS_MAX: usize = 1_000;
 /// A data version that no node has.
@@ -223,32 +223,33 @@ pub async fn accepts_request_size(session: &Session, bytes: usize) -> Result<boo
 /// # Errors
 /// NoAuth, a lost session, the request deadline.
 pub async fn quotas(bare: &Session, chroot: &str, nodes: &[ZnodePath]) -> Result<Vec<Quota>, ZkError> {
-    let mut found = Vec::new();
-    for node in nodes.iter().take(ROOTS_MAX) {
-        let base = format!("/zookeeper/quota{chroot}{}", node.as_str().trim_end_matches('/'));
-        let text = |name: &'static str| {
-            let path = format!("{base}/{name}");
-            async move {
-                match bare
-                    .repeat("reading", &path, || bare.client.get_data(&path))
-                    .await
-                {
-                    Ok((data, _)) => Ok(Some(printable(&String::from_utf8_lossy(&data)).into_owned())),
-                    Err(ZkError::NoNode(_)) => Ok(None),
-                    Err(error) => Err(error),
-                }
-            }
-        };
+    let nodes = nodes.iter().take(ROOTS_MAX);
+    let found = try_join_all(nodes.map(|node| quota(bare, chroot, node))).await?;
+    Ok(found.into_iter().flatten().collect())
+}
 
-        if let Some(limits) = text("zookeeper_limits").await? {
-            found.push(Quota {
-                path: printable(node.as_str()).into_owned(),
-                limits,
-                used: text("zookeeper_stats").await?.unwrap_or_default(),
-            });
+async fn quota(bare: &Session, chroot: &str, node: &ZnodePath) -> Result<Option<Quota>, ZkError> {
+    let base = format!("/zookeeper/quota{chroot}{}", node.as_str().trim_end_matches('/'));
+    let text = async |name: &str| {
+        let path = format!("{base}/{name}");
+        match bare
+            .repeat("reading", &path, || bare.client.get_data(&path))
+            .await
+        {
+            Ok((data, _)) => Ok(Some(printable(&String::from_utf8_lossy(&data)).into_owned())),
+            Err(ZkError::NoNode(_)) => Ok(None),
+            Err(error) => Err(error),
         }
-    }
-    Ok(found)
+    };
+
+    let Some(limits) = text("zookeeper_limits").await? else {
+        return Ok(None);
+    };
+    Ok(Some(Quota {
+        path: printable(node.as_str()).into_owned(),
+        limits,
+        used: text("zookeeper_stats").await?.unwrap_or_default(),
+    }))
 }
 
 /// Returns the time of the newest visible write, in milliseconds since 1970 by the servers' clock.

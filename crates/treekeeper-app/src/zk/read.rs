@@ -11,10 +11,10 @@ use treekeeper_sync::exchange::{
 };
 use treekeeper_sync::operation::{OpFault, Scope};
 use treekeeper_sync::plan::JUTE_MAXBUFFER;
-use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading};
+use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading, Stat};
 
 use super::answer::{found, stat_of};
-use super::{Session, ZkError};
+use super::{SeenAcls, Session, ZkError};
 
 /// The expected children of a tree. They are set once the files are read, which may happen during the tree's read.
 #[derive(Default)]
@@ -68,16 +68,20 @@ pub async fn child_names(session: &Session, path: &ZnodePath) -> Result<Vec<Stri
 /// NoAuth on any node in the scope, a lost session, the request deadline.
 pub async fn observe(session: &Session, scope: &Scope, method: ReadMethod) -> Result<LiveTree, ZkError> {
     let reader = reader(session, Tree::new(LiveNode::unread()), scope, method);
-    finish(session, reader, &ExpectedChildren::default()).await
+    finish(session, reader, &ExpectedChildren::default(), None).await
 }
 
-/// Reads a subtree; znodes that may not be read are marked as unread.
+/// Reads a subtree; znodes that may not be read are marked as unread. See [`observe_with_acls`] for `acls`.
 ///
 /// # Errors
 /// NoAuth on `path` itself, a lost session, the request deadline.
-pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<LiveTree, ZkError> {
+pub async fn observe_permitted(
+    session: &Session,
+    path: &ZnodePath,
+    acls: Option<&SeenAcls>,
+) -> Result<LiveTree, ZkError> {
     let scope = Scope::new(vec![path.clone()], Vec::new());
-    let tree = observe_past_denials(session, &scope).await?;
+    let tree = observe_with_acls(session, &scope, acls).await?;
     if tree.find(path).is_some_and(|id| tree.content(id).is_unread()) {
         // Repeat the read to get its error.
         let read = || session.client.get_data(path.as_str());
@@ -86,13 +90,31 @@ pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<Li
     Ok(tree)
 }
 
-/// Reads `scope`; znodes that may not be read are marked as unread.
+/// Reads `scope`; znodes that may not be read are marked as unread. If `acls` is given, it gets the ACL of each znode
+/// whose size is requested.
 ///
 /// # Errors
 /// A lost session or the request deadline.
-pub async fn observe_past_denials(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
+pub async fn observe_with_acls(
+    session: &Session,
+    scope: &Scope,
+    acls: Option<&SeenAcls>,
+) -> Result<LiveTree, ZkError> {
+    let reader = reader(session, Tree::new(LiveNode::unread()), scope, ReadMethod::Batched);
+    finish(session, reader.past_denials(), &ExpectedChildren::default(), acls).await
+}
+
+/// Reads `scope`, which is quicker the more of it matches `desired`; znodes that may not be read are marked as unread.
+///
+/// # Errors
+/// A lost session or the request deadline.
+pub async fn observe_expecting(
+    session: &Session,
+    scope: &Scope,
+    desired: Option<&DesiredTree>,
+) -> Result<LiveTree, ZkError> {
     let tree = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
+    let expected = ExpectedChildren::of(desired);
     observe_more(session, tree, scope, ReadMethod::Batched, &expected).await
 }
 
@@ -109,7 +131,7 @@ pub async fn observe_more(
     expected: &ExpectedChildren,
 ) -> Result<LiveTree, ZkError> {
     let reader = reader(session, tree, scope, method).past_denials();
-    finish(session, reader, expected).await
+    finish(session, reader, expected, None).await
 }
 
 fn reader(session: &Session, tree: LiveTree, scope: &Scope, method: ReadMethod) -> TreeReader {
@@ -131,6 +153,7 @@ async fn finish(
     session: &Session,
     mut reader: TreeReader,
     expected: &ExpectedChildren,
+    acls: Option<&SeenAcls>,
 ) -> Result<LiveTree, ZkError> {
     let mut in_flight = FuturesOrdered::new();
     let mut sent = VecDeque::new();
@@ -139,7 +162,7 @@ async fn finish(
             let Some(batch) = reader.next(in_flight.len(), &expected.lock()) else {
                 break;
             };
-            in_flight.push_back(read_batch(session, batch));
+            in_flight.push_back(read_batch(session, batch, acls));
             sent.push_back(Instant::now());
         }
 
@@ -165,7 +188,11 @@ async fn finish(
 }
 
 /// Returns a batch with its answers; `None` if it is a multi-read that is to be repeated as single reads.
-async fn read_batch(session: &Session, batch: Batch) -> Result<(Batch, Option<Vec<ReadAnswer>>), ZkError> {
+async fn read_batch(
+    session: &Session,
+    batch: Batch,
+    acls: Option<&SeenAcls>,
+) -> Result<(Batch, Option<Vec<ReadAnswer>>), ZkError> {
     let client = &session.client;
     let first = batch.first_path();
     let answers = if batch.is_one_request {
@@ -175,7 +202,7 @@ async fn read_batch(session: &Session, batch: Batch) -> Result<(Batch, Option<Ve
     } else {
         Some(
             session
-                .repeat("reading", first, || read_apart(client, &batch))
+                .repeat("reading", first, || read_apart(client, &batch, acls))
                 .await?,
         )
     };
@@ -183,18 +210,32 @@ async fn read_batch(session: &Session, batch: Batch) -> Result<(Batch, Option<Ve
 }
 
 /// Sends a request for each read before it waits for the first reply.
-async fn read_apart(client: &Client, batch: &Batch) -> Result<Vec<ReadAnswer>, Error> {
-    let send = |(what, path)| match what {
-        ReadKind::Children => client.read(Reading::Children, path),
-        ReadKind::Data { .. } | ReadKind::Guess(_) if batch.wants_sizes => client.read(Reading::Stat, path),
-        ReadKind::Data { .. } | ReadKind::Guess(_) => client.read(Reading::Data, path),
+async fn read_apart(
+    client: &Client,
+    batch: &Batch,
+    acls: Option<&SeenAcls>,
+) -> Result<Vec<ReadAnswer>, Error> {
+    let of_znode = match (batch.wants_sizes, acls) {
+        (false, _) => Reading::Data,
+        (true, None) => Reading::Stat,
+        (true, Some(_)) => Reading::Acl,
     };
+    let send = |(what, path)| match what {
+        ReadKind::Children => (path, client.read(Reading::Children, path)),
+        ReadKind::Data { .. } | ReadKind::Guess(_) => (path, client.read(of_znode, path)),
+    };
+    let size = |stat: Stat| ReadAnswer::Size(usize::try_from(stat.data_length).unwrap_or(0), stat_of(&stat));
+
     let replies: Vec<_> = batch.reads().map(send).collect();
     let mut answers = Vec::with_capacity(replies.len());
-    for reply in replies {
+    for (path, reply) in replies {
         answers.push(match reply.await {
-            Ok(Read::Stat(stat)) => {
-                ReadAnswer::Size(usize::try_from(stat.data_length).unwrap_or(0), stat_of(&stat))
+            Ok(Read::Stat(stat)) => size(stat),
+            Ok(Read::Acl(entries, stat)) => {
+                if let Some(acls) = acls {
+                    acls.insert(path, entries, &stat);
+                }
+                size(stat)
             }
             Ok(Read::Data(data, stat)) => ReadAnswer::Found(Found::Data(
                 data.map_or(SharedBytes::NULL, Into::into),

@@ -21,7 +21,7 @@ pub use existing::{DirectoryContents, mount_existing};
 pub use first_mounts::first_mounts;
 pub use formats::{EXCLUDED_MAX, FormatRule};
 pub use repository::{ATTRIBUTES, Destination, Repository, repository};
-pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret, unsearched_files};
+pub use root::{AdoptedSubtree, Adopter, AdoptionDepth, ExistingDirectory, Form, Secret, unsearched_files};
 pub use settings::{Additions, NEW_SETTINGS, ignore_entry, mount_section};
 pub use survey::{Survey, SurveyResult};
 

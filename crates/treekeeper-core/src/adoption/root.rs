@@ -79,6 +79,15 @@ pub struct Adopter<'a> {
     pub rules: &'a Rules,
     /// Says why a znode must stay out of the repository, whatever its data are.
     pub exclusion: &'a dyn Fn(&ZnodePath) -> Option<&'static str>,
+    pub depth: AdoptionDepth,
+}
+
+/// How far an adoption goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum AdoptionDepth {
+    /// It only finds the applications' state, which takes no search for secrets and makes no files.
+    RuntimeState,
+    Files,
 }
 
 impl Adopter<'_> {
@@ -157,6 +166,10 @@ impl Adopter<'_> {
             adopted.ignore_partial_lists();
         }
         adopted.detach_ignored(tree, top);
+        if self.depth == AdoptionDepth::RuntimeState {
+            adopted.znodes = tree.walk_from(top).count();
+            return Ok(adopted);
+        }
 
         if let Some(keys) = system.owned_keys() {
             let node = tree.content_mut(top);
@@ -196,7 +209,7 @@ impl Adopter<'_> {
                 is_requested: false,
             };
             match self.adopt(tree, candidate).map_err(|skipped| skipped.kind) {
-                Ok(part) if !part.files.is_empty() => parts.push(part.path),
+                Ok(part) if part.znodes > 0 => parts.push(part.path),
                 Err(SkipKind::Suspected(inner)) => parts.extend(inner),
                 _ => {}
             }
@@ -374,7 +387,9 @@ impl AdoptedSubtree {
                     .push(Skipped::new(&path, "the znode's ACL denies read access"));
             } else if let Some(reason) = (adopter.exclusion)(&path) {
                 self.ignored.push(Skipped::new(&path, reason));
-            } else if is_secret_znode(&path, &node.data, names, data_at) {
+            } else if adopter.depth == AdoptionDepth::Files
+                && is_secret_znode(&path, &node.data, names, data_at)
+            {
                 let line = first_secret(&path, &node.data, names);
                 let member = secret_member(&path, &node.data, names);
                 self.secrets.push(Secret { path, line, member });

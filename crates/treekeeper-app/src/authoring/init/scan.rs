@@ -1,7 +1,7 @@
 //! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};
+use treekeeper_core::adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
 use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
@@ -16,7 +16,7 @@ use crate::engine::Updates;
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::problem::Problem;
 use crate::settings::principals::Principals;
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session, SessionOptions, ZkError};
+use crate::zk::{self, SeenAcls, Session, SessionOptions, ZkError};
 
 /// How many znodes are listed at once.
 const LISTINGS_IN_FLIGHT: usize = 64;
@@ -87,9 +87,8 @@ pub async fn inspect(
         literal.filter_map(|path| OwnershipRule::parse(path, Share::Ignore, RuleSource::Configuration).ok());
     let scope = Scope::new(read, Vec::new()).ignoring(&Ownership::new(ignored.collect()));
 
-    let empty = Tree::new(LiveNode::unread());
-    let expected = ExpectedChildren::default();
-    let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
+    let seen_acls = SeenAcls::default();
+    let reading = zk::observe_with_acls(session, &scope, Some(&seen_acls));
     let mut tree = updates.while_reading(session, reading).await?;
     // Add the skipped top-level znodes by name, so that the survey still sees them.
     for path in unread {
@@ -114,6 +113,7 @@ pub async fn inspect(
     let adopter = Adopter {
         rules,
         exclusion: &exclusion,
+        depth: AdoptionDepth::Files,
     };
     let (roots, skipped) = adopter.adopt_all(&mut tree, &mut survey, within);
     if let Some(path) = within
@@ -123,19 +123,23 @@ pub async fn inspect(
     }
     let mut managed = Vec::new();
     for root in roots.iter().filter(|root| !root.files.is_empty()) {
-        managed.extend(
-            tree.find(&root.path)
-                .into_iter()
-                .flat_map(|top| tree.walk_from(top))
-                .map(|id| tree.path(id)),
-        );
+        let below = tree
+            .find(&root.path)
+            .into_iter()
+            .flat_map(|top| tree.walk_from(top));
+        managed.extend(root.path.parent());
+        managed.extend(below.map(|id| tree.path(id)));
     }
+    let (acls, identities) = tokio::try_join!(
+        zk::complete_acls(session, &seen_acls, &tree, managed),
+        known_identities(session, principals)
+    )?;
     Ok(ClusterScan {
         roots,
         skipped,
         tops,
-        acls: live_acls(session, managed).await?,
-        identities: known_identities(session, principals).await?,
+        acls: LiveAcls(acls),
+        identities,
     })
 }
 

@@ -20,6 +20,14 @@ pub struct ExportedFiles {
     pub left_out: Vec<LeftOut>,
 }
 
+impl ExportedFiles {
+    /// Returns whether a file has CRLF line endings.
+    pub fn has_crlf(&self) -> bool {
+        let mut files = self.files.iter();
+        files.any(|(_, data)| memchr::memmem::find(data, b"\r\n").is_some())
+    }
+}
+
 /// A znode of the subtree.
 struct Place {
     id: NodeId,

@@ -119,7 +119,7 @@ fn audit(global: &Global, path: &str) -> Result<Exit, Problem> {
     let path = live_path(path)?;
     let connection = settings.connection()?;
     let exposure = block_on(on_session(&connection, async |session| {
-        let subtree = Subtree::read(session, &path).await?;
+        let subtree = Subtree::read_with_acls(session, &path).await?;
         subtree
             .exposure(session, &connection, settings.secret_names())
             .await

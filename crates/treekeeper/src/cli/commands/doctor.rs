@@ -31,12 +31,12 @@ pub fn run(global: &Global, _: &DoctorArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?;
     let configured = settings.has_repository().then(|| settings.repository());
     // Check git first: the ZooKeeper checks need the managed subtrees of the newest commit.
-    let (mut findings, scope) = repository(configured, &settings.rules());
+    let (mut findings, newest) = repository(configured, &settings.rules());
 
     let subject = DoctorOptions {
         connection: &connection,
         lock: settings.lock(),
-        scope,
+        newest,
         transaction_bytes_max: settings.transaction_bytes_max(),
         clock: Timestamp::now,
         // This machine's record of the last generation of the cluster's state that it has seen.

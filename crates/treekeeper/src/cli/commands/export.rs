@@ -17,6 +17,7 @@ use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
 use treekeeper_app::git::SETTINGS_FILE;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::inspect::acls::known_identities;
+use treekeeper_app::inspect::trees::TreeReader;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
@@ -126,7 +127,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     let path = znode_path(&options.path)?;
     let settings = global.settings()?;
     let rules = block_on(on_session(&settings.connection()?, async |session| {
-        let subtree = Subtree::read(session, &path).await?;
+        let subtree = Subtree::read_with_acls(session, &path).await?;
         let known = known_identities(session, settings.principals().unwrap_or_default()).await?;
         Ok(subtree.acl_rules(&subtree.acls(session).await?, &known))
     }))?;
@@ -173,12 +174,16 @@ fn read(
 ) -> Result<Source, Problem> {
     let (subtree, acls, identities, survey, synced_layers) =
         block_on(on_session(connection, async |session| {
-            let subtree = Subtree::read(session, path).await?;
-            let acls = subtree.acls(session).await?;
-            let identities = known_identities(session, settings.principals().unwrap_or_default()).await?;
+            let (subtree, survey, synced_layers) = tokio::join!(
+                Subtree::read_with_acls(session, path),
+                recognized_applications(session, path),
+                zk::synced_layers(session)
+            );
             // A client that may not list the root still gets the evidence of the subtree itself.
-            let survey = recognized_applications(session, path).await.unwrap_or_default();
-            let synced_layers = zk::synced_layers(session).await?;
+            let (subtree, survey, synced_layers) = (subtree?, survey.unwrap_or_default(), synced_layers?);
+            let principals = settings.principals().unwrap_or_default();
+            let (acls, identities) =
+                tokio::try_join!(subtree.acls(session), known_identities(session, principals))?;
             Ok((subtree, acls, identities, survey, synced_layers))
         }))?;
     let notes = subtree.application_notes(survey, rules);
@@ -332,11 +337,7 @@ fn export_files(
         };
         let files = counted(exported.files.len(), "file");
         say::say(&format!("Exported {files} to {}{mounted}.", printable(&shown)));
-        if exported
-            .files
-            .iter()
-            .any(|(_, data)| data.windows(2).any(|pair| pair == b"\r\n"))
-        {
+        if exported.has_crlf() {
             say::hint(format!(
                 "some files have CRLF line endings, which git may convert; to preserve them, run \
                  `echo '{}/** -text' >> .gitattributes`",
@@ -413,10 +414,16 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
 
     // Find the written files that contain secrets, including the value files beside the tree file.
     let beside = print_options.values.as_deref().unwrap_or_default();
-    let secret_files =
-        output.map(|file| export_secrets::of_tree_file(&exported, &path, file, beside, &rules));
+    // Parsing the export again is slow, and unnecessary if it is a plain copy of znodes without a secret.
+    let is_plain_copy = options.name.is_none() && !options.ephemeral && values.is_empty();
+    let mut secret_files = Vec::new();
+    if let Some(file) = output
+        && (!is_plain_copy || subtree.has_secrets_below(left_out, &rules.secret_names))
+    {
+        secret_files = export_secrets::of_tree_file(&exported, &path, file, beside, &rules);
+    }
     let shown = (is_written && output.is_none()).then_some(text);
-    report(global, &path, shown, left_out, &secret_files.unwrap_or_default())?;
+    report(global, &path, shown, left_out, &secret_files)?;
 
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
@@ -599,8 +606,10 @@ fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result
         now: Timestamp::now(),
         secret_names: settings.secret_names(),
     };
+    let repository = settings.repository().ok();
+    let trees = repository.map(|repository| TreeReader::new(&repository, &settings.rules()));
     let snapshot = block_on(on_session(&connection, async |session| {
-        snapshot::take(session, &besides, &snapshot_options).await
+        snapshot::take(session, &besides, &snapshot_options, trees.as_ref()).await
     }))?;
 
     if file == Path::new("-") {

@@ -11,6 +11,8 @@ use treekeeper_testkit::wire::CONNECT;
 use crate::support::fixture::Fixture;
 
 const CLOSE: i32 = -11;
+const EXISTS: i32 = 3;
+const GET_ACL: i32 = 6;
 
 /// Runs a sync through the proxy and returns how many requests it made, without opening and closing its
 /// session.
@@ -118,7 +120,6 @@ fn a_sync_with_nothing_to_do_makes_at_most_three_round_trips() {
 
 #[test]
 fn read_over_a_slow_link_requests_each_znode_size() {
-    const EXISTS: i32 = 3;
     let children: String = (0..2_000).map(|number| format!("  /n{number}\n")).collect();
     let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
     let proxy = Proxy::start(fixture.connect());
@@ -128,6 +129,58 @@ fn read_over_a_slow_link_requests_each_znode_size() {
         .run(&["diff", "--exit-code", "--zookeeper", &connect])
         .expect(0);
     assert!(proxy.frames(EXISTS) >= 2_000);
+}
+
+#[test]
+fn commands_ask_for_a_znode_alone_at_most_once() {
+    const ZNODES: usize = 1_000;
+    let children: String = (0..ZNODES)
+        .map(|number| format!("  /n{number}\n    n = 1\n"))
+        .collect();
+    let text = format!("/a\n{children}");
+    let fixture = Fixture::synced(&[("a.zk", &text)]);
+    fixture.treekeeper.file("a.zk", &text);
+    fixture.session().create("/copy", b"");
+    fixture.run("import a.zk --at /copy").expect(0);
+
+    for (command, per_znode) in [
+        ("export /a", 1),
+        ("acl audit /a", 1),
+        ("export --snapshot -", 0),
+        ("doctor", 0),
+        ("import a.zk", 0),
+        ("import a.zk --at /copy", 0),
+    ] {
+        // A busy machine looks like a slow link, over which sizes always come first.
+        let mut counts = Vec::new();
+        let is_thrifty = (0..5).any(|_| {
+            let proxy = Proxy::start(fixture.connect());
+            let connect = proxy.connect(fixture.connect());
+            let output = fixture.run(&format!("{command} --zookeeper {connect}"));
+            assert!(matches!(output.status, 0 | 2), "{output:?}");
+            let count = proxy.frames(EXISTS) + proxy.frames(GET_ACL);
+            counts.push(count);
+            (count + ZNODES / 2) / ZNODES == per_znode
+        });
+        assert!(is_thrifty, "{command}: {counts:?}");
+    }
+}
+
+#[test]
+fn round_trips_of_a_restore_do_not_grow_with_its_znodes() {
+    const ZNODES: usize = 200;
+    let children: String = (0..ZNODES).map(|number| format!("  /n{number}\n")).collect();
+    let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
+    for number in 0..ZNODES {
+        fixture.session().set(&format!("/a/n{number}"), b"by hand");
+    }
+    fixture.run("sync --repair --allow-delete 200").expect(0);
+
+    let proxy = WaveProxy::start(fixture.connect());
+    let connect = proxy.connect(fixture.connect());
+    fixture.run(&format!("restore 2 --zookeeper {connect}")).expect(0);
+    assert_eq!(fixture.session().text("/a/n7"), "by hand");
+    assert!(proxy.waves() < ZNODES / 2, "{} round trips", proxy.waves());
 }
 
 #[test]

@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 from kazoo.client import KazooClient
-from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl_credential
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl_credential
 
 from .lab import SECOND, TIME_MAX, Lab, open_lab, wait
 
@@ -23,8 +23,9 @@ def write(program: Path, record: Path) -> None:
     (record / "znodes").mkdir()
     states = (synced, half_applied, stopped, pinned, paused, reasons, authors, moved, shared_root)
     safeguards = (backups, failed, promoted, acls, encrypted, hardened, owed, skipped, stored_stop)
+    losses = (deleted_acl, reindex)
     processes = (services, remembered, remembered_stop, holding)
-    for scene in (*states, *safeguards, *processes):
+    for scene in (*states, *safeguards, *losses, *processes):
         with open_lab(program) as lab:
             lab.output("sync")
             lab.commit(SECOND)
@@ -211,6 +212,32 @@ def owed(lab: Lab, record: Path) -> None:
     expect_exit(lab, "sync", 8)
     (record / "repository-owed.txt").write_text(lab.git("fast-export", "main"))
     dump(lab, record, "owed")
+
+
+def reindex(lab: Lab, record: Path) -> None:
+    """A fifth commit has changed the type of a field while Solr was down."""
+    change_configset(lab, ["active"])
+    schema = lab.repository / "configs/shop/managed-schema.xml"
+
+    def commit_price(kind: str) -> None:
+        field = '<field name="price" type="price"/>'
+        schema.write_text(f'<schema version="1.6"><fieldType name="price" class="solr.{kind}"/>{field}</schema>')
+        lab.commit(SECOND)
+
+    commit_price("IntPointField")
+    lab.output("sync")
+    commit_price("StrField")
+    lab.configure('[solr]\nurl = "http://127.0.0.1:1/solr"')
+    expect_exit(lab, "sync --allow-reindex shop", 8)
+    (record / "repository-reindex.txt").write_text(lab.git("fast-export", "main"))
+    dump(lab, record, "reindex")
+
+
+def deleted_acl(lab: Lab, record: Path) -> None:
+    """The second commit has deleted /shop/cache, which had an ACL of its own."""
+    lab.client().set_acls("/shop/cache", [make_acl("world", "anyone", read=True, write=True, admin=True)])
+    lab.output("sync")
+    dump(lab, record, "deleted-acl")
 
 
 def hardened(lab: Lab, record: Path) -> None:

@@ -66,7 +66,9 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         for _ in 0..runs {
             commands::measure(&cluster, &mut times);
         }
-        served::measure(&cluster, runs, &mut times);
+        for _ in 0..runs {
+            served::measure(&cluster, &mut times);
+        }
         commands::measure_in_stage(&cluster, runs, &mut times);
 
         for (task, seconds) in times.tasks {

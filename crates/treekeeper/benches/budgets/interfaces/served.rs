@@ -1,4 +1,4 @@
-//! The pages, the forms, the API and `--server`. Each round follows a deployment, so the daemon has no answer ready.
+//! The pages, the forms, the API and `--server`. Each group follows a deployment, so the daemon has no answer ready.
 
 use std::thread;
 use std::time::Duration;
@@ -60,8 +60,9 @@ const COMMANDS: [&str; 13] = [
     "resume",
 ];
 
-/// Starts a daemon that syncs on request, and uses each of its interfaces.
-pub fn measure(cluster: &Cluster, runs: usize, times: &mut Times) {
+/// Starts a daemon that syncs on request, and uses each of its interfaces once. A second round would exceed the number
+/// of tasks that a daemon starts in a minute, and measure that limit.
+pub fn measure(cluster: &Cluster, times: &mut Times) {
     let made = cluster
         .treekeeper
         .run(&["token", "new", "ada", "--role", "admin"]);
@@ -84,34 +85,32 @@ pub fn measure(cluster: &Cluster, runs: usize, times: &mut Times) {
         cluster.last_entry().to_string()
     };
 
-    for _ in 0..runs {
-        for (interface, prefix, paths) in [("page", "", &PAGES[..]), ("API", "/api/v1/", &API_READS)] {
-            let number = deploy();
-            for path in paths {
-                let address = format!("{prefix}{}", cluster.spell(path).replace("NUMBER", &number));
-                let target = if path.contains("text=") { MANAGED } else { USUAL };
-                times.add(interface, path, target, paced(|| user.page(&address)).0);
-            }
+    for (interface, prefix, paths) in [("page", "", &PAGES[..]), ("API", "/api/v1/", &API_READS)] {
+        let number = deploy();
+        for path in paths {
+            let address = format!("{prefix}{}", cluster.spell(path).replace("NUMBER", &number));
+            let target = if path.contains("text=") { MANAGED } else { USUAL };
+            times.add(interface, path, target, paced(|| user.page(&address)).0);
         }
+    }
 
-        let mut edited = Vec::new();
-        for form in FORMS {
-            if form == "heal" {
-                edited = cluster.edit_by_hand();
-                wait("the drift", || user.json("/api/v1/status")["state"] == "drifted");
-            }
-            let (seconds, page) = paced(|| user.page(&format!("/orders/{form}")));
-            times.add("form", form, USUAL, seconds);
-            let (seconds, _) = paced(|| user.outcome(&user.post(&page, "")));
-            times.add("form", &format!("{form}, submitted"), USUAL, seconds);
+    let mut edited = Vec::new();
+    for form in FORMS {
+        if form == "heal" {
+            edited = cluster.edit_by_hand();
+            wait("the drift", || user.json("/api/v1/status")["state"] == "drifted");
         }
-        cluster.undo(&edited);
+        let (seconds, page) = paced(|| user.page(&format!("/orders/{form}")));
+        times.add("form", form, USUAL, seconds);
+        let (seconds, _) = paced(|| user.outcome(&user.post(&page, "")));
+        times.add("form", &format!("{form}, submitted"), USUAL, seconds);
+    }
+    cluster.undo(&edited);
 
-        deploy();
-        for words in COMMANDS {
-            thread::sleep(PACE);
-            times.add("`--server`", words, USUAL, through_daemon(words));
-        }
+    deploy();
+    for words in COMMANDS {
+        thread::sleep(PACE);
+        times.add("`--server`", words, USUAL, through_daemon(words));
     }
     daemon.signal("-TERM");
     assert_eq!(daemon.finish().0, 0);

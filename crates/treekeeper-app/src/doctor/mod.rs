@@ -210,6 +210,7 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         }
         session.close().await;
     };
+    // This probe opens its own session, because the server may drop the connection.
     let large = large_requests(subject.transaction_bytes_max, &options, product);
     let ((), large) = tokio::join!(Box::pin(on_session), Box::pin(large));
     findings.push(large);

@@ -4,7 +4,6 @@
 //! So the search goes on in the commit's parent for as long as the file defines the same value there.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use treekeeper_model::Revision;
@@ -28,6 +27,17 @@ pub(super) struct Definition<V> {
     pub may_span_lines: bool,
 }
 
+/// A value in an earlier version of its file.
+#[derive(PartialEq, Eq)]
+enum EarlierValue {
+    Same {
+        line: usize,
+    },
+    Different,
+    /// The file had another name, or too many versions were read.
+    Unknown,
+}
+
 /// Returns the last change of each wanted value of a file. `parse` finds the values in another version of it.
 pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
     repository: &mut RepositorySource,
@@ -36,21 +46,20 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
     wanted: &Definitions<K, V>,
     parse: impl Fn(Arc<SourceFile>) -> Definitions<K, V>,
 ) -> Result<BTreeMap<K, BlamedCommit>, Problem> {
-    let mut versions = BTreeMap::<Revision, Definitions<K, V>>::new();
-    // Returns the line on which a commit gives a key its wanted value.
-    let mut line_in = |repository: &mut RepositorySource, commit: &Revision, key: &K| {
-        let is_exhausted = versions.len() >= VERSIONS_MAX;
-        let definitions = match versions.entry(commit.clone()) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(_) if is_exhausted => return None,
-            Entry::Vacant(entry) => {
-                // The commit may lack the file, for example before a rename.
-                let source = repository.mounted_file(commit, file).map(Arc::new);
-                entry.insert(source.map(&parse).unwrap_or_default())
-            }
+    let mut versions = BTreeMap::<Revision, Option<Definitions<K, V>>>::new();
+    let mut compare = |repository: &mut RepositorySource, commit: &Revision, key: &K| {
+        if versions.len() < VERSIONS_MAX && !versions.contains_key(commit) {
+            let source = repository.mounted_file(commit, file).ok();
+            let source = source.filter(|source| !source.bytes.is_empty());
+            versions.insert(commit.clone(), source.map(|source| parse(Arc::new(source))));
+        }
+        let Some(Some(definitions)) = versions.get(commit) else {
+            return EarlierValue::Unknown;
         };
-        let definition = definitions.get(key)?;
-        (definition.value == wanted[key].value).then_some(definition.line)
+        match definitions.get(key) {
+            Some(earlier) if earlier.value == wanted[key].value => EarlierValue::Same { line: earlier.line },
+            _ => EarlierValue::Different,
+        }
     };
 
     let mut changes = BTreeMap::new();
@@ -61,7 +70,9 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
         let by_line = repository.blame_lines(&revision, file, &lines)?;
         for (key, line) in keys {
             let mut change = by_line[&line].clone();
-            if wanted[key].may_span_lines && line_in(repository, &change.commit, key).is_none() {
+            if wanted[key].may_span_lines
+                && compare(repository, &change.commit, key) == EarlierValue::Different
+            {
                 change = BlamedCommit {
                     line,
                     ..repository.last_change(&revision, file)?
@@ -69,7 +80,7 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
             }
 
             if let Some(parent) = &change.parent
-                && let Some(line) = line_in(repository, parent, key)
+                && let EarlierValue::Same { line } = compare(repository, parent, key)
             {
                 pending.entry(parent.clone()).or_default().push((key, line));
             } else {

@@ -115,6 +115,16 @@ fn blame_skips_commits_that_leave_the_value_alone() {
         let printed = fixture.printed(arguments);
         assert!(printed.contains(&format!("commit  {expected}")), "{printed}");
     }
+
+    let settings = settings.replace("a.yaml", "b.yaml");
+    let renamed = [
+        ("treekeeper.toml", &settings[..]),
+        ("a.zk", "/crm\n"),
+        ("b.yaml", leaves),
+    ];
+    fixture.commit("renamed", &renamed);
+    let printed = fixture.printed(&["blame", "/config/size", "--revision", "main"]);
+    assert!(printed.contains("commit  <fourth>"), "{printed}");
 }
 
 #[test]

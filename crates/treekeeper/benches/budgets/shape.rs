@@ -17,7 +17,7 @@ pub enum Shape {
     Overlays,
     /// A tree file for each team, with branches that are 20 levels deep.
     Deep,
-    /// One `files` mount of files with 100 kB.
+    /// One `files` mount of files with about 80 kB.
     LargeValues,
 }
 

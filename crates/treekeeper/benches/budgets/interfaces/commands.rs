@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use super::cluster::{Cluster, seconds_of};
+use super::cluster::{Cluster, Distance, seconds_of};
 use super::{MANAGED, Target, Times, USUAL};
 use crate::process;
 use crate::support::locks::python;
@@ -95,7 +95,11 @@ pub fn measure(cluster: &Cluster, times: &mut Times) {
     cluster.repository.point_at("main");
     run(times, "sync --repair", USUAL);
     let number = cluster.last_entry();
-    for (name, target) in [("history show", USUAL), ("restore", MANAGED)] {
+    let restore = match cluster.scenario.distance {
+        Distance::Near => MANAGED,
+        Distance::Far => USUAL,
+    };
+    for (name, target) in [("history show", USUAL), ("restore", restore)] {
         let seconds = seconds_of(&mut cluster.command(&format!("{name} {number}")));
         times.add("command", name, target, seconds);
     }

@@ -325,7 +325,11 @@ async fn permissions(
         zk::is_reader(session),
         zk::restricted_in(session, &places),
     );
-    let (mut reach, own, mut acls, tree) = (reach?, own?, acls?, tree?);
+    let mut reach = reach?;
+    let own = own?;
+    let mut acls = acls?;
+    let tree = tree?;
+
     hardening::add_open(&mut reach.open, &own);
     acls.extend(
         own.iter()

@@ -65,7 +65,9 @@ impl Shape {
             CONFIGSET_FILES - 2
         };
         (0..groups * places).map(move |index| {
-            let (group, place) = (index % groups, index / groups + 2);
+            let group = index % groups;
+            // A configset's word lists are numbered from 2.
+            let place = index / groups + 2;
             match self {
                 Shape::Solr | Shape::SolrWithRules => format!("/configs/c{group}/lang/stopwords_{place}.txt"),
                 Shape::Spring => format!("/config/app{group}/client{}/setting{place}", place / 9 * 9),
@@ -151,7 +153,8 @@ impl Shape {
             }
             Shape::Deep => {
                 for node in 0..SERVICE_ZNODES {
-                    let (branch, level) = (node / DEPTH, node % DEPTH);
+                    let branch = node / DEPTH;
+                    let level = node % DEPTH;
                     let name = if level == 0 {
                         format!("b{branch}")
                     } else {

@@ -179,8 +179,11 @@ fn read(
                 recognized_applications(session, path),
                 zk::synced_layers(session)
             );
+            let subtree = subtree?;
+            let synced_layers = synced_layers?;
             // A client that may not list the root still gets the evidence of the subtree itself.
-            let (subtree, survey, synced_layers) = (subtree?, survey.unwrap_or_default(), synced_layers?);
+            let survey = survey.unwrap_or_default();
+
             let principals = settings.principals().unwrap_or_default();
             let (acls, identities) =
                 tokio::try_join!(subtree.acls(session), known_identities(session, principals))?;

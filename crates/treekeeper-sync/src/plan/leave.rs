@@ -93,6 +93,11 @@ impl Plan {
             !is_possible || left.contains(path)
         });
         self.kept_drift.extend(left_out);
+
+        // The ACL of a parent is read for its new children, and may be unreadable where it gets none.
+        let created = self.parts().0.iter();
+        let parents: BTreeSet<ZnodePath> = created.filter_map(|change| change.path().parent()).collect();
+        self.parents.retain(|(path, _)| parents.contains(path));
     }
 }
 

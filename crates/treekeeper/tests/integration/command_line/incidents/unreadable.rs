@@ -83,6 +83,20 @@ fn unreadable_managed_znode_is_not_reported_as_in_sync() {
 }
 
 #[test]
+fn unreadable_parent_blocks_no_sync_or_rollback_of_other_znodes() {
+    let tree = |n: u8| format!("/a\n  n = {n}\n  /b\n    /c\n");
+    let fixture = Fixture::synced(&[("a.zk", &tree(1))]);
+    wait(fixture.session().client().set_acl("/a/b", &theirs(), -1)).unwrap();
+
+    // `/a/b/c` seems to be missing, but neither plan creates it.
+    fixture.commit("second", &[("a.zk", &tree(2))]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.session().json("/a")["n"], 2);
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
+    assert_eq!(fixture.session().json("/a")["n"], 1);
+}
+
+#[test]
 fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);

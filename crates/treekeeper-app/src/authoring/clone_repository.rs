@@ -316,10 +316,10 @@ pub async fn decide(
         }
     }
 
-    // The remote of a new repository is empty until the first push.
+    // A remote that was just added lacks the clone's commits until the first push.
     let reason = reasons.join("; ");
     if access == Access::Deploy
-        && cluster.is_new()
+        && (cluster.is_new() || cluster.belongs_to(&candidates.clone))
         && let [remote] = &candidates.remotes[..]
         && let Some(head) = candidates.clone.commit(HEAD)
         && !candidates.clone.has_pushed(&head, remote)

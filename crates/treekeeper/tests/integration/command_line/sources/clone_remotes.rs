@@ -214,6 +214,7 @@ fn clone_that_has_deployed_keeps_deploying_after_it_gets_a_remote() {
             unpushed.contains("lacks the deployed commit") && unpushed.ends_with("[64]"),
             "{unpushed}"
         );
+        assert!(unpushed.contains("hint: push it first"), "{unpushed}");
 
         assert_eq!(
             team.run("cd ann; edit 4; git push -qu origin main; tk sync -q"),

@@ -26,8 +26,8 @@ pub enum Purpose {
     Report,
     /// The plan of a sync.
     Plan,
-    /// The list of past deployments, which only takes their subjects from the repository.
-    History,
+    /// Work that also runs without the repository: the list of past deployments, a restore or an unpin.
+    Optional,
     /// The plan of an approval or a promotion.
     PlanOfCommit,
     /// The plan of a rollback.
@@ -219,7 +219,7 @@ fn find(
             Decision::Used(repository) => used.push((settings, repository)),
             // One cluster must not block the rollback of the others.
             _ if access == Access::Past && matches!(clusters, Clusters::All) => undecided.push(settings),
-            Decision::Unusable(reason) if purpose != Purpose::History => {
+            Decision::Unusable(reason) if purpose != Purpose::Optional => {
                 say::say(&format!(
                     "note: this clone is not used as the repository: {reason}"
                 ));
@@ -283,7 +283,7 @@ impl Purpose {
     fn access(self) -> Access {
         match self {
             Purpose::Status | Purpose::Report | Purpose::Plan | Purpose::PlanOfCommit => Access::Read,
-            Purpose::History | Purpose::PlanOfRollback | Purpose::Rollback => Access::Past,
+            Purpose::Optional | Purpose::PlanOfRollback | Purpose::Rollback => Access::Past,
             Purpose::Sync | Purpose::Write => Access::Deploy,
         }
     }
@@ -329,7 +329,7 @@ fn announce(global: &Global, repository: &CloneRepository, purpose: Purpose) {
     let is_named = match purpose {
         Purpose::Plan | Purpose::PlanOfCommit | Purpose::PlanOfRollback => true,
         Purpose::Status | Purpose::Report | Purpose::Rollback => !repository.may_deploy(),
-        Purpose::History | Purpose::Sync | Purpose::Write => false,
+        Purpose::Optional | Purpose::Sync | Purpose::Write => false,
     };
     if is_named && !global.quiet {
         say::say(&repository.description());

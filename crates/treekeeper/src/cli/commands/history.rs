@@ -51,7 +51,8 @@ struct ShowArgs {
 /// Prints the recorded deployments, or one of them.
 pub fn run(global: &Global, options: &HistoryArgs) -> Result<Exit, Problem> {
     let Some(HistoryCommand::Show(shown)) = &options.command else {
-        let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::History)?;
+        let global =
+            &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Optional)?;
         return show(global, &options.server, &Query::History, global.view());
     };
     let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Report)?;

@@ -11,6 +11,7 @@ use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
 use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Clusters, Purpose};
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
@@ -56,6 +57,9 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
         .iter()
         .map(|path| live_path(path))
         .collect::<Result<_, _>>()?;
+
+    // The deployed commit lists the keys that belong to applications.
+    let global = &in_clone::unless_remote(global, &options.server, Clusters::Selected, Purpose::Optional)?;
 
     if options.dry_run {
         return show(

@@ -7,6 +7,7 @@ use treekeeper_sync::action::Action;
 
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
+use crate::cli::in_clone::{self, Purpose};
 use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
@@ -23,6 +24,9 @@ pub struct UnpinArgs {
 
 /// Ends a pin, so that the next sync goes to the newest commit.
 pub fn run(global: &Global, options: &UnpinArgs) -> Result<Exit, Problem> {
+    // The repository shows whether the next commit brings back the change that was rolled back.
+    let clusters = options.clusters.scope();
+    let global = &in_clone::unless_remote(global, &options.server, clusters, Purpose::Optional)?;
     options
         .clusters
         .run(global, &options.action, &options.server, Action::Unpin)

@@ -1,6 +1,7 @@
 //! A clone chooses its remote by the cluster's record, deploys only pushed commits, and can always roll back.
 
 use insta::assert_snapshot;
+use serde_json::json;
 
 use super::clone_as_repository::Laptop;
 use crate::support::fixture::Fixture;
@@ -353,4 +354,31 @@ fn new_cluster_is_not_deployed_from_a_clone_that_has_pushed_nothing() {
          cd ann; git remote add origin ~/team.git; edit 2; tk sync",
     );
     assert!(said.contains("push it first"), "{said}");
+}
+
+#[test]
+fn restore_in_a_clone_keeps_the_keys_of_an_application() {
+    for change in ["true", "mv ~/team.git ~/away.git"] {
+        let team = Team::new();
+        team.run(
+            r#"cd ann; printf '[ownership.json]\n"/shop" = ["leader"]\n' > treekeeper.toml
+               edit 3; git push -q; treekeeper sync
+               treekeeper set /shop workers=7 leader=1; treekeeper set /shop workers=8 leader=2"#,
+        );
+        let restored = team.run(&format!("cd ann; {change}; tk restore 3"));
+        assert!(!restored.contains("warning"), "{restored}");
+        let shop = team.0.fixture.session().json("/shop");
+        assert_eq!(shop, json!({"leader": 2, "workers": 7}), "{restored}");
+    }
+}
+
+#[test]
+fn unpin_in_a_clone_warns_that_the_next_commit_has_the_failed_change() {
+    let team = Team::with_fork();
+    team.run("cd ann; treekeeper rollback 1; echo /mail > mail.zk; edit 8; git push -q");
+    let unpinned = team.run("cd ann; tk unpin");
+    assert!(
+        unpinned.contains("reintroduces the change to /shop"),
+        "{unpinned}"
+    );
 }

@@ -80,7 +80,7 @@ pub fn repository(
     let Some(repository) = repository else {
         let missing = Finding::warning(
             "repository",
-            "not configured: sync, plan and drift detection require a repository",
+            "not configured: serve needs one, as do sync and plan outside a clone",
             sentence(&Fix::ConfigureRepository.into(), Command::Sync),
         );
         return (vec![git, missing], NewestCommit::default());

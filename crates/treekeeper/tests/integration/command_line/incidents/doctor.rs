@@ -221,7 +221,7 @@ fn doctor_reports_an_unresponsive_server_without_hanging() {
         .filter(|line| !line.starts_with("ok       git "))
         .collect();
     assert_snapshot!(lines.join("\n"), @"
-    warning  repository  not configured: sync, plan and drift detection require a repository
+    warning  repository  not configured: serve needs one, as do sync and plan outside a clone
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree --config k.toml` needs neither
     warning  server      SERVER accepts connections but does not respond
              fix: check the server's log, restart the server, or remove it from the connection string (--zookeeper)
@@ -241,7 +241,7 @@ fn doctor_reports_a_missing_git_executable() {
     assert_snapshot!(lines.join("\n"), @"
     fail     git           cannot find the git command
              fix: install git, or add its directory to PATH
-    warning  repository    not configured: sync, plan and drift detection require a repository
+    warning  repository    not configured: serve needs one, as do sync and plan outside a clone
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }

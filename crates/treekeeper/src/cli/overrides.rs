@@ -96,10 +96,12 @@ fn argument(kind: OverrideKind) -> Arg {
 
 fn help(kind: OverrideKind, command: Deployer) -> &'static str {
     match kind {
-        OverrideKind::Force if command == Deployer::Rollback => "Override ALL STOP and unconverged hosts",
+        OverrideKind::Force if command == Deployer::Rollback => {
+            "Lift ALL STOP, and override unconverged hosts"
+        }
         OverrideKind::Force => {
-            "Override ALL STOP, unconverged hosts and an earlier failure of the commit; does not override \
-             the lock, the delete limit or the history check"
+            "Lift ALL STOP, and override unconverged hosts and an earlier failure of the commit; does not \
+             override the lock, the delete limit or the history check"
         }
         OverrideKind::NoBackup => "Overwrite drift without backing it up",
         OverrideKind::Repair => "Repair drift, even if the commit is already deployed",

@@ -82,8 +82,8 @@ fn sync_help_matches_snapshot() {
 
     Overrides:
       -f, --force
-              Override ALL STOP, unconverged hosts and an earlier failure of the commit; does not
-              override the lock, the delete limit or the history check
+              Lift ALL STOP, and override unconverged hosts and an earlier failure of the commit; does
+              not override the lock, the delete limit or the history check
 
           --allow-rewind
               Allow a commit that does not descend from the deployed commit

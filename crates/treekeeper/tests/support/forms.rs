@@ -52,7 +52,8 @@ impl User {
         outcome
     }
 
-    fn head(&self, line: &str) -> String {
+    /// Returns the head of a request with this method and path, and the user's token.
+    pub fn head(&self, line: &str) -> String {
         format!(
             "{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}",
             self.token

@@ -100,6 +100,14 @@ impl Cluster {
         ));
     }
 
+    /// Makes the cluster the only one of a stage that needs approvals.
+    pub fn join_stage(&self) {
+        self.configure(&format!(
+            "[[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nstage = 'prod'\nzookeeper = {:?}",
+            self.connect
+        ));
+    }
+
     /// Commits one changed value, and returns the commit.
     pub fn push(&self) -> String {
         shape::commit(&self.repository, &[self.next_change()]);

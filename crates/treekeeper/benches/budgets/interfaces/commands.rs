@@ -104,34 +104,39 @@ pub fn measure(cluster: &Cluster, times: &mut Times) {
         times.add("command", name, target, seconds);
     }
     run(times, "set LEAF size=1", USUAL);
+    let seconds = seconds_of(&mut cluster.command("import HOME/tree.zk"));
+    times.add("command", "import over the edits", USUAL, seconds);
     cluster.undo(&edited);
 }
 
-/// Puts the cluster into a stage, and runs the commands of promotions. An agent comes last, since syncs wait for hosts.
-pub fn measure_in_stage(cluster: &Cluster, runs: usize, times: &mut Times) {
-    cluster.configure(&format!(
-        "[[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nstage = 'prod'\nzookeeper = {:?}",
-        cluster.connect
-    ));
-    for _ in 0..runs {
-        let commit = cluster.push();
-        for words in [
-            "fleet --commit COMMIT",
-            "plan --fleet",
-            "reject COMMIT --reason drill",
-            "retry COMMIT",
-            "approve prod COMMIT --yes",
-            "promote prod COMMIT --reason drill",
-            "sync --cluster one",
-        ] {
-            let seconds = seconds_of(&mut cluster.command(&words.replace("COMMIT", &commit)));
-            times.add("command in a stage", words, USUAL, seconds);
-        }
+/// Runs each command of promotions once.
+pub fn measure_in_stage(cluster: &Cluster, times: &mut Times) {
+    let commit = cluster.push();
+    for words in [
+        "fleet --commit COMMIT",
+        "plan --fleet",
+        "reject COMMIT --reason drill",
+        "retry COMMIT",
+        "approve prod COMMIT --yes",
+        "promote prod COMMIT --reason drill",
+        "sync --cluster one",
+    ] {
+        let seconds = seconds_of(&mut cluster.command(&words.replace("COMMIT", &commit)));
+        times.add("command in a stage", words, USUAL, seconds);
     }
+}
 
-    for _ in 0..runs {
+/// Runs the first deploy of an agent without files, and of one that renders the whole managed subtree.
+pub fn measure_agent(cluster: &Cluster, times: &mut Times) {
+    let file = "[[agent.file]]\npath = 'HOME/agent/tree.json'\nfrom = 'ROOT'\nformat = 'json'";
+    for (name, files) in [("agent --once", ""), ("agent --once, with a file", file)] {
+        cluster.configure(&format!(
+            "zookeeper = {:?}\n{}",
+            cluster.connect,
+            cluster.spell(files)
+        ));
         let _ = fs::remove_dir_all(cluster.treekeeper.home().join("agent"));
         let seconds = seconds_of(&mut cluster.command("agent --once"));
-        times.add("agent", "agent --once", USUAL, seconds);
+        times.add("agent", name, USUAL, seconds);
     }
 }

@@ -69,7 +69,17 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         for _ in 0..runs {
             served::measure(&cluster, &mut times);
         }
-        commands::measure_in_stage(&cluster, runs, &mut times);
+        cluster.join_stage();
+        for _ in 0..runs {
+            commands::measure_in_stage(&cluster, &mut times);
+        }
+        for _ in 0..runs {
+            served::measure_in_stage(&cluster, &mut times);
+        }
+        // An agent comes last, since syncs wait for hosts.
+        for _ in 0..runs {
+            commands::measure_agent(&cluster, &mut times);
+        }
 
         for (task, seconds) in times.tasks {
             let baseline = match task.target {

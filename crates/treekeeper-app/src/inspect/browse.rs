@@ -6,7 +6,7 @@ use treekeeper_core::report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::Neighbors;
-use treekeeper_model::{LiveNode, LiveTree, Ownership, Tree, ZnodePath};
+use treekeeper_model::{LiveTree, Ownership, ZnodePath};
 use treekeeper_sync::operation::{Depth, Scope};
 use treekeeper_sync::plan::text_view::NumberedLine;
 use treekeeper_sync::solr::SolrCloud;
@@ -15,7 +15,7 @@ use super::shown_data::Masks;
 use super::trees::TreeReader;
 use crate::problem::Problem;
 use crate::solr::read_collections;
-use crate::zk::{self, Children, ExpectedChildren, ReadMethod, Session, ZkError};
+use crate::zk::{self, Children, Session, ZkError};
 
 /// The longest JSON of a znode's properties that is shown in full.
 const PROPERTIES_BYTES_MAX: usize = 64 * 1024;
@@ -207,15 +207,7 @@ pub async fn collections(session: &Session) -> Result<Vec<(ZnodePath, SolrCloud)
 
 pub(super) async fn read_nodes(session: &Session, paths: BTreeSet<ZnodePath>) -> Result<LiveTree, ZkError> {
     let scope = Scope::new(Vec::new(), Vec::from_iter(paths));
-    let empty = Tree::new(LiveNode::unread());
-    zk::observe_more(
-        session,
-        empty,
-        &scope,
-        ReadMethod::Batched,
-        &ExpectedChildren::default(),
-    )
-    .await
+    zk::observe_expecting(session, &scope, None).await
 }
 
 /// Returns the first lines of a znode's value for display, masked and cut to a maximum width.

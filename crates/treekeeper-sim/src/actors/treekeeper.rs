@@ -251,6 +251,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         adopt: ask.overrides.adopt,
         is_rollback: ask.rollback.is_some() && !is_undoing,
         may_skip_backup: ask.overrides.no_backup || ask.rollback.is_some(),
+        limits_itself: ask.rollback.is_some() && !ask.overrides.no_backup,
         bumps_by_tree: scene.bump() == Bump::Tree,
         prune_roots: ask.overrides.prune_roots || is_undoing,
         deletes_max: scene.setting.deletes_max,

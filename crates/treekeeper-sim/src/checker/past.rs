@@ -83,6 +83,7 @@ impl Record {
         (self.writes, self.ends, self.changed) = (past.writes, past.ends, past.changed);
         (self.step, self.is_superseded) = (past.step, past.is_superseded);
         (self.backups, self.is_unsaved) = (past.backups, past.is_unsaved);
+        self.is_limited = past.is_limited;
         self.losses = past.losses.clone();
         self.applied.clone_from(&past.applied);
     }

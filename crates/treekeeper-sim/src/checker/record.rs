@@ -23,6 +23,8 @@ pub struct Permit {
     pub is_rollback: bool,
     /// It may overwrite data whose backup does not fit.
     pub may_skip_backup: bool,
+    /// If its backup does not fit, it writes only what its commits have changed.
+    pub limits_itself: bool,
     /// A commit with the tree of the deployed one does not change the version.
     pub bumps_by_tree: bool,
     /// It deletes top-level nodes that are no longer defined.
@@ -89,6 +91,8 @@ pub(super) struct Record {
     pub restored: Option<Undone>,
     /// Whether it overwrote something that is neither in git nor in a backup.
     pub is_unsaved: bool,
+    /// Whether it left drift in place, which only a backup that does not fit excuses.
+    pub is_limited: bool,
     /// The commit whose drift it must keep.
     pub kept_from: Option<String>,
     /// The commit that the state named before the first write.

@@ -53,6 +53,8 @@ pub struct Ended {
     pub applied_part: Option<(usize, usize)>,
     /// Whether it says that it has overwritten data without a backup.
     pub is_unsaved: bool,
+    /// Whether it says that it has left drift in place for lack of a backup.
+    pub is_limited: bool,
     /// All text meant for people. It is only searched for secrets.
     pub text: String,
 }
@@ -127,6 +129,7 @@ impl Checker {
             );
         }
         self.judge_unsaved(operation, reported.is_unsaved, text);
+        self.judge_limited(operation, reported.is_limited, text);
         // What it heard before a restore was true then.
         let is_unfinished = matches!(reported.ending, Ending::Failed | Ending::Refused | Ending::Stale);
         if !is_edit && !is_restored && is_unfinished {

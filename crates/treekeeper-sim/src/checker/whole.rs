@@ -30,15 +30,34 @@ impl Checker {
         );
         self.excuse_paused_drift(operation, &revision);
         let is_checked = !keeps || from.is_some();
-        if let Some(difference) = is_checked
+        let mut difference = is_checked
             .then(|| self.difference(&revision, from.as_deref(), observed))
-            .flatten()
-        {
+            .flatten();
+
+        // A rollback without a backup must still undo its commits, and report that it has left the rest.
+        let record = &mut self.records[operation.0];
+        if difference.is_some() && record.permit.limits_itself && self.data.is_store_small {
+            record.is_limited = true;
+            let replaced = record.replaced.clone();
+            difference = replaced.and_then(|from| self.difference(&revision, Some(&from), observed));
+        }
+
+        if let Some(difference) = difference {
             self.blame("I2", format!("/hosts is at {revision}, but {difference}"));
         }
         self.deployed = Some(revision);
-        self.is_ours = !keeps;
+        self.is_ours = !keeps && !self.records[operation.0].is_limited;
         self.observed = observed;
+    }
+
+    /// I2: a rollback says so if it has left drift in place for lack of a backup.
+    pub(super) fn judge_limited(&mut self, operation: Operation, is_reported: bool, text: &str) {
+        if self.records[operation.0].is_limited && !is_reported {
+            self.blame(
+                "I2",
+                format!("rollback {} left drift and says: {text}", operation.0),
+            );
+        }
     }
 
     /// Excuses the znodes whose self-healing is paused, unless the sync's commit changes them.

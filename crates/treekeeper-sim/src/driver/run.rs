@@ -143,6 +143,10 @@ pub async fn run_on(
         cause: ending::cause(&receipt),
         applied_part: receipt.applied_part,
         is_unsaved: has_warned || receipt.backup.as_ref().is_some_and(|backup| backup.not_saved > 0),
+        is_limited: receipt
+            .warnings
+            .iter()
+            .any(|it| it.ends_with("because it cannot make a backup")),
         text: text.clone(),
     };
     world.trace(|| format!("operation {} ends {ending:?}: {}", number.0, text.trim_end()));

@@ -284,8 +284,13 @@ impl<'a> StageEvaluator<'a> {
                 .filter(|it| it.state == VerdictState::Watching);
             watched.is_some_and(|it| it.differs.is_some())
         };
-        if self.facts.has_passed(self.index, commit) || self.members().any(|it| is_stuck(it) || is_edited(it))
-        {
+        // The wait ended when the stage admitted a newer commit, even if this machine's clock is too slow to agree.
+        let has_moved_on = |member: &Member| {
+            let mut admitted = member.health.ledger.admitted.iter();
+            admitted.any(|it| self.facts.branch.is_newer(it, Some(commit)))
+        };
+        let ends_the_wait = |member| is_stuck(member) || is_edited(member) || has_moved_on(member);
+        if self.facts.has_passed(self.index, commit) || self.members().any(ends_the_wait) {
             return None;
         }
 

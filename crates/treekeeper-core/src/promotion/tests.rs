@@ -158,6 +158,14 @@ fn deployment_from_a_fast_clock_does_not_extend_the_timeout() {
 }
 
 #[test]
+fn stage_that_has_admitted_a_newer_commit_does_not_wait_for_the_older_one_again() {
+    let mut facts = fleet('4', &["1+ 2+", "1+"], &["1+"]);
+    assert_eq!(facts.decide(0, at(0)).commit, Some(commit('2')));
+    Arc::make_mut(&mut facts.members[0].health.ledger).admitted = vec![commit('2'), commit('3')];
+    assert_eq!(facts.decide(0, at(0)).commit, Some(commit('4')));
+}
+
+#[test]
 fn passed_commit_gets_no_warning_for_a_change_that_failed_elsewhere() {
     let mut facts = fleet('3', &["1+ 2! 1", "1+ 2+ 3+"], &["1+"]);
     let recurrence = Recurrence {

@@ -19,6 +19,7 @@ fn daemon_in_report_mode_keeps_drift_during_sync() {
     fixture.session().create("/app/theirs", b"only copy");
     let commit = push(&fixture, 2);
     wait("the sync", || state(&address)["commit"] == commit);
+    wait("the comparison", || state(&address)["state"] != "waiting");
     assert_eq!(state(&address)["state"], "drifted");
     assert_eq!(fixture.session().text("/app/theirs"), "only copy");
     assert!(get(&address, "/api/v1/plan").1.contains("\"drift_kept\":1"));

@@ -33,7 +33,8 @@ pub async fn save(
 ) -> Result<Arc<Commitment>, Setback> {
     remember_acls(run, checked, lock, progress).await?;
     writes::prepare(run, reading, subject, progress).await?;
-    if progress.must_limit_rollback() {
+    // The ACLs of the originals, which no plan knows, can make the backup too large.
+    if progress.limit_rollback() {
         return Err(Setback::Replan);
     }
 

@@ -86,8 +86,7 @@ pub async fn plan(
         progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
 
         // No rollback is refused for its backup. It overwrites as little as it can instead.
-        if progress.must_limit_rollback() {
-            progress.backup.is_limited = true;
+        if progress.limit_rollback() {
             unlimited = Some(draft.plan);
             draft = make_draft(run, reading, subject, &live, progress).await?;
             progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));

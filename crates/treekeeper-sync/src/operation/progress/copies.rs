@@ -212,11 +212,13 @@ impl Progress<'_> {
         })
     }
 
-    /// Returns whether this is a rollback that cannot back up its plan, and is not limited to its commits' changes yet.
-    pub fn must_limit_rollback(&self) -> bool {
-        self.operation.options.policy.intent == Intent::Rollback
+    /// Limits a rollback that cannot back up its plan to its commits' changes, and returns whether it must plan again.
+    pub fn limit_rollback(&mut self) -> bool {
+        let must_limit = self.operation.options.policy.intent == Intent::Rollback
             && !self.backup.is_limited
-            && self.unsaved().is_some_and(|why| why.is_failure())
+            && self.unsaved().is_some_and(|why| why.is_failure());
+        self.backup.is_limited |= must_limit;
+        must_limit
     }
 
     /// Returns the parts that would hold the unsaved znodes.

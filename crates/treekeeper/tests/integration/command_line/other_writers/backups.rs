@@ -260,6 +260,23 @@ fn rollback_without_a_backup_undoes_only_its_commits_and_names_what_is_lost() {
 }
 
 #[test]
+fn rollback_ends_if_only_the_acls_make_its_backup_too_large() {
+    let fixture = Fixture::synced(&FILES);
+    fixture.commit("second", &[("a.zk", "/app\n  n = 2\n  /kept\n")]);
+    fixture.said(&["sync"]);
+    fixture.configure("on_drift = 'overwrite'\nbackup.bytes_max = 1000\n");
+    fixture.write("/app/kept", "theirs");
+    let readers = (0..100).map(|user| Acl::new(Permissions::READ, "digest", &format!("user{user}:hash")));
+    let acl = Vec::from_iter(readers.chain([Acl::anyone(Permissions::ALL)]));
+    wait(fixture.session().client().set_acl("/app/kept", &acl, -1)).unwrap();
+
+    let said = fixture.said(&["rollback", "1"]);
+    assert!(said.contains("the rollback does not change /app/kept"), "{said}");
+    assert_eq!(fixture.session().text("/app"), r#"{"n":1}"#);
+    assert_eq!(fixture.session().text("/app/kept"), "theirs");
+}
+
+#[test]
 fn automatic_rollback_of_the_daemon_is_not_refused_for_its_backup() {
     let fixture = Fixture::synced(&FILES);
     let broken = fixture.treekeeper.home().join("broken");

@@ -17,7 +17,9 @@ impl Checker {
         seen: &BTreeMap<String, Seen<'_>>,
         since: &BTreeSet<String>,
     ) {
-        let live = roots.iter().flat_map(|root| {
+        // Only its parent's listing shows an ignored znode, so a comparison that starts there reads nothing.
+        let roots = roots.iter().filter(|root| !self.data.ignores(root));
+        let live = roots.flat_map(|root| {
             let top = self.mirror.nodes.get_key_value(root);
             top.into_iter().chain(self.mirror.below(root))
         });

@@ -104,7 +104,7 @@ pub fn measure(cluster: &Cluster, times: &mut Times) {
         times.add("command", name, target, seconds);
     }
     run(times, "set LEAF size=1", USUAL);
-    let seconds = seconds_of(&mut cluster.command("import HOME/tree.zk"));
+    let seconds = seconds_of(&mut cluster.command("import HOME/tree.zk --allow-delete 1000"));
     times.add("command", "import over the edits", USUAL, seconds);
     cluster.undo(&edited);
 }

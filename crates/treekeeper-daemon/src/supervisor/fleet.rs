@@ -23,6 +23,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, phrase};
 use treekeeper_sync::action::Action;
@@ -128,15 +129,22 @@ impl Fleet {
         facts.hiding(|stage| self.hidden().has_stage(stage))
     }
 
+    /// Returns the last published status of each cluster, by name.
+    pub fn statuses(&self) -> BTreeMap<String, ClusterStatus> {
+        self.clusters
+            .iter()
+            .map(|it| (it.name.clone(), it.handle.snapshot().report))
+            .collect()
+    }
+
     /// Returns the view of all clusters.
     pub fn report(&self) -> FleetReport {
-        let statuses = self
-            .clusters
-            .iter()
-            .map(|it| (it.name.clone(), it.handle.snapshot().report));
-        let statuses: BTreeMap<_, _> = statuses.collect();
-        let facts = self.facts();
+        let statuses = self.statuses();
+        self.report_of(&self.facts(), &statuses)
+    }
 
+    /// Returns the view of all clusters from a reading that the caller also uses for something else.
+    pub fn report_of(&self, facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>) -> FleetReport {
         let failures = self
             .sources
             .iter()
@@ -145,7 +153,7 @@ impl Fleet {
             problems: failures
                 .map(|(since, it)| phrase!("git fetch has been failing since {}: {}", since, it.message))
                 .collect(),
-            ..FleetReport::of(&facts, &statuses, Timestamp::now())
+            ..FleetReport::of(facts, statuses, Timestamp::now())
         };
 
         let backlogs = self.promoter.backlogs();

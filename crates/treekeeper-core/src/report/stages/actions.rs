@@ -1,5 +1,7 @@
 //! The actions that the pipeline offers: the next steps of a stage's clusters, and those that are always available.
 
+use std::collections::BTreeMap;
+
 use treekeeper_model::Revision;
 use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::gate::Blocker;
@@ -36,15 +38,15 @@ struct Cluster<'a> {
 }
 
 impl<'a> StageActions<'a> {
-    /// Collects the steps of these clusters.
+    /// Collects the steps of a stage's clusters, or of all without a `view`; `statuses` are by cluster.
     pub fn of(
         facts: &'a Facts,
         view: Option<StageView<'a>>,
-        statuses: &[(&str, ClusterStatus)],
+        statuses: &BTreeMap<String, ClusterStatus>,
     ) -> StageActions<'a> {
         let mut clusters = Vec::new();
-        for (name, status) in statuses {
-            if let Some(member) = facts.member(name) {
+        for member in super::fleet::members_in(facts, view.as_ref()) {
+            if let Some(status) = statuses.get(&member.name) {
                 let status = super::fleet::in_fleet(status, facts, member, view.as_ref());
                 clusters.push(Cluster {
                     member,

@@ -77,11 +77,7 @@ impl FleetReport {
     /// Returns the view; `statuses` are by cluster.
     pub fn of(facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>, now: Timestamp) -> FleetReport {
         let statuses_of = |view: Option<&StageView>| {
-            let members = facts
-                .members
-                .iter()
-                .filter(|member| view.is_none_or(|view| member.stage == Some(view.index)));
-            let mut all: Vec<MemberStatus> = members
+            let mut all: Vec<MemberStatus> = members_in(facts, view)
                 .filter_map(|member| {
                     Some((member, in_fleet(statuses.get(&member.name)?, facts, member, view)))
                 })
@@ -283,6 +279,18 @@ impl ClusterReport {
             next_steps: status.next_steps(&reader),
         }
     }
+}
+
+/// Returns the clusters of a stage, or all clusters of a fleet without stages.
+pub(super) fn members_in<'a>(
+    facts: &'a Facts,
+    view: Option<&StageView>,
+) -> impl Iterator<Item = &'a Member> + use<'a> {
+    let stage = view.map(|view| view.index);
+    facts
+        .members
+        .iter()
+        .filter(move |member| stage.is_none() || member.stage == stage)
 }
 
 /// Returns a cluster's status with the newest decision of its stage, which a busy daemon has not published yet.

@@ -70,9 +70,12 @@ pub(crate) async fn fleet(
     // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.facts());
     let known = commit::read(&context, mentioned(&context, &rows)).await;
-    let report = context.fleet.report();
+
+    // The headline, the rows and the buttons share one reading, so that they cannot contradict each other.
+    let statuses = context.fleet.statuses();
     let facts = context.fleet.facts();
-    let offers = Offers::new(&context, &caller, &facts);
+    let report = context.fleet.report_of(&facts, &statuses);
+    let offers = Offers::new(&context, &caller, &facts, &statuses);
 
     let mut frame = Frame::new(&context, &caller, "/fleet", "Fleet").naming(&known);
     // The problems have the failure of a shared fetch.

@@ -67,7 +67,7 @@ pub(crate) async fn page(
     let plans = join_all(changes).await;
 
     // The page shows this commit's row of the pipeline table, with the buttons that the caller may use.
-    let offers = Offers::new(&context, &caller, &facts);
+    let offers = Offers::new(&context, &caller, &facts, &context.fleet.statuses());
     let mut row = Pipeline::of(&offers, std::slice::from_ref(&commit), &known)
         .rows
         .remove(0);

@@ -1,5 +1,7 @@
 //! The buttons of the fleet's pages: those of [`StageActions`] that the caller may request.
 
+use std::collections::BTreeMap;
+
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::StageActions;
 use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
@@ -36,23 +38,26 @@ pub(super) struct Offers<'a> {
 }
 
 impl<'a> Offers<'a> {
-    /// Collects the actions of the stages that the caller sees.
-    pub(super) fn new(context: &'a RequestContext, caller: &'a Caller, facts: &'a Facts) -> Offers<'a> {
-        let mut offers = Offers {
+    /// Collects the actions of the stages that the caller sees; `statuses` are by cluster.
+    pub(super) fn new(
+        context: &'a RequestContext,
+        caller: &'a Caller,
+        facts: &'a Facts,
+        statuses: &BTreeMap<String, ClusterStatus>,
+    ) -> Offers<'a> {
+        let mut actions = Vec::new();
+        for view in facts.views(Timestamp::now()) {
+            actions.push(StageActions::of(facts, Some(view), statuses));
+        }
+        if facts.stages.is_empty() {
+            actions.push(StageActions::of(facts, None, statuses));
+        }
+        Offers {
             context,
             caller,
             facts,
-            actions: Vec::new(),
-        };
-        for view in facts.views(Timestamp::now()) {
-            let statuses = offers.statuses(Some(view.index));
-            let actions = StageActions::of(facts, Some(view), &statuses);
-            offers.actions.push(actions);
+            actions,
         }
-        if facts.stages.is_empty() {
-            offers.actions = vec![StageActions::of(facts, None, &offers.statuses(None))];
-        }
-        offers
     }
 
     /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
@@ -65,20 +70,6 @@ impl<'a> Offers<'a> {
     /// Returns a cluster's status with the newest decision of its stage.
     pub(super) fn status(&self, stage: Option<usize>, name: &str) -> Option<&ClusterStatus> {
         self.actions[stage.unwrap_or_default()].status(name)
-    }
-
-    /// Returns the name and the status of each cluster of a stage, or of all clusters.
-    pub(super) fn statuses(&self, stage: Option<usize>) -> Vec<(&str, ClusterStatus)> {
-        let name = stage.map(|stage| &self.facts.stages[stage].name);
-        let clusters = self
-            .context
-            .fleet
-            .clusters
-            .iter()
-            .filter(|cluster| name.is_none() || cluster.stage.as_ref() == name);
-        clusters
-            .map(|cluster| (cluster.name.as_str(), cluster.handle.snapshot().report))
-            .collect()
     }
 
     /// Returns the actions that lift a hold in several stages at once.

@@ -128,14 +128,14 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
 
     let shows_named = matches!(form, Form::Reject | Form::Retry | Form::Resume);
     let commands = Vec::from_iter(previews.iter().filter_map(|it| it.command.as_ref()));
+    let offers = Offers::new(context, caller, &draft.facts, &context.fleet.statuses());
     let page = FormPage {
         draft,
         title,
         error: error.map(message),
         denial: permitted.and(by_stages).err().map(|problem| message(&problem)),
         commit: Commit::new(if shows_named { named } else { "" }, &known),
-        pipeline: Pipeline::of(&Offers::new(context, caller, &draft.facts), listed, &known)
-            .up_to(draft.stage_name().unwrap_or_default()),
+        pipeline: Pipeline::of(&offers, listed, &known).up_to(draft.stage_name().unwrap_or_default()),
         unlisted: admitted.len() - listed.len(),
         groups: groups(draft, previews, is_refused, |commit| {
             Commit::new(commit.as_str(), &known)

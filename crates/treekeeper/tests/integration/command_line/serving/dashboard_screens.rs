@@ -105,11 +105,12 @@ fn card_without_stages_shows_a_shared_hold_once() {
             .run(&format!("stop --reason fire --cluster {cluster}"))
             .expect(0);
     }
-    let page = page_with(
-        &address,
-        "/fleet",
-        "west</b></a></span> <span class=\"tag bad\">stopped",
-    );
+    // The daemon observes the clusters one by one.
+    let mut page = String::new();
+    wait("one row for both stops", || {
+        page = get(&address, "/fleet").1;
+        text_of(&page, "<section class=\"stage", "</section>").contains("east, west stopped")
+    });
     assert_eq!(page.matches("</time>: fire").count(), 1, "{page}");
 }
 

@@ -747,9 +747,9 @@ impl CloneRepository {
         git::without_user(text, self.settings.git_url().unwrap_or_default())
     }
 
-    /// Returns a note if the clone has changes to the deployed files that the plan of `revision`, or else of the branch,
-    /// lacks. `here` is the working directory.
-    pub fn pending_changes(&self, revision: Option<&str>, here: &Path) -> Option<Phrase> {
+    /// Returns a note if the clone has changes to the deployed files that `revision`, or else the branch, lacks. `report`
+    /// names the output that leaves them out, and `here` is the working directory.
+    pub fn pending_changes(&self, report: &str, revision: Option<&str>, here: &Path) -> Option<Phrase> {
         let mut changed = self.clone.uncommitted_files();
         let mut kind = "uncommitted changes".to_owned();
         let branch = self.settings.repository().ok()?.followed_branch();
@@ -793,7 +793,7 @@ impl CloneRepository {
                 command = command.with("--overlay").with(overlay.into_str());
             }
         }
-        let note = Phrase::from(format!("note: {kind} are not in the plan; "));
+        let note = Phrase::from(format!("note: {kind} are not in the {report}; "));
         Some(note.command(command).words(" includes them"))
     }
 }

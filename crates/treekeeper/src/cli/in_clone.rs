@@ -155,9 +155,12 @@ pub fn locally_with_revision(
     }
 
     announce(global, repository, purpose);
-    if matches!(purpose, Purpose::Plan | Purpose::Sync)
-        && let Some(note) = repository.pending_changes(revision, &here)
-    {
+    let report = match purpose {
+        Purpose::Plan | Purpose::Sync => Some("plan"),
+        Purpose::Status => Some("status"),
+        _ => None,
+    };
+    if let Some(note) = report.and_then(|report| repository.pending_changes(report, revision, &here)) {
         say::line(&Line::Note(note));
     }
     Ok(Completed {

@@ -141,6 +141,14 @@ fn remote_matches_in_another_form_of_its_url() {
 }
 
 #[test]
+fn status_in_a_clone_notes_an_unpushed_commit() {
+    let team = Team::with_fork();
+    let notes = |script: &str| team.run(&format!("cd bob; {script}; tk status | grep ^note || true"));
+    assert_snapshot!(notes("true"), @"");
+    assert_snapshot!(notes("edit 9"), @"note: changes that are uncommitted, or not pushed to main, are not in the status; `treekeeper plan --worktree` includes them");
+}
+
+#[test]
 fn clone_deploys_only_pushed_commits() {
     let team = Team::with_fork();
     team.run("cd bob; edit 9; git push -q origin main; treekeeper plan --revision HEAD --out ../plan.json");

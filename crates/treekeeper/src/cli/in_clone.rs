@@ -244,7 +244,7 @@ fn find(
 }
 
 /// Replaces `HEAD` by the commit that is checked out, for a repository that the clone does not supply.
-fn checkout(global: &Global, url_of: fn(&Settings) -> Option<&str>, named: &str) -> String {
+pub fn checkout(global: &Global, url_of: fn(&Settings) -> Option<&str>, named: &str) -> String {
     let here = std::env::current_dir().unwrap_or_default();
     let (Some(top), Ok(settings)) = (top_of_clone(&here), global.settings_without_cluster()) else {
         return named.to_owned();

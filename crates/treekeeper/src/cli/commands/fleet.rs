@@ -13,7 +13,7 @@ use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_model::{Revision, listed, printable, quoted};
 
 use crate::cli::global::Global;
-use crate::cli::in_clone::{self, Clusters, Purpose};
+use crate::cli::in_clone::{self, Clusters, Completed, Purpose};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
@@ -54,8 +54,11 @@ pub struct FleetArgs {
 
 /// Prints the state of the fleet, or the progress of one commit.
 pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
-    let global = &in_clone::unless_remote(global, &options.server, Clusters::All, Purpose::Report)?;
-    if let Some(revision) = &options.commit {
+    let named = options.commit.as_deref();
+    let Completed { global, revision } =
+        in_clone::with_revision(global, &options.server, Clusters::All, Purpose::Report, named)?;
+    let global = &global;
+    if let Some(revision) = &revision {
         return follow(global, options, revision);
     }
 

@@ -8,6 +8,7 @@ use treekeeper_app::authoring::review::{Review, ReviewRequest};
 use treekeeper_app::authoring::worktree::Worktree;
 use treekeeper_app::deploy::snapshot;
 use treekeeper_app::service::{Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet};
+use treekeeper_app::settings::Settings;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::fleet_plan::FleetPlan;
@@ -192,9 +193,11 @@ fn against_base(
     preview: &SyncPreview,
 ) -> Result<Answer, Problem> {
     hints::add(|reader| reader.add(Scope::Plan, "--base", Some(base)));
+    let named = options.revision.as_deref();
+    let revision = named.map(|named| in_clone::checkout(global, Settings::git_url, named));
     let request = ReviewRequest {
         base,
-        revision: options.revision.as_deref().or(global.branch.as_deref()),
+        revision: revision.as_deref().or(global.branch.as_deref()),
         worktree: options.worktree.as_deref(),
         url: global.url.as_deref(),
     };

@@ -361,6 +361,18 @@ fn clusters_of_stages_share_the_remote_of_the_clone() {
     // Only the cluster that is synced needs a record of the repository.
     let text = laptop.run_raw("cd clone; tk sync --cluster dev-1 --path base");
     assert!(text.ends_with("[0]"), "{text}");
+
+    // The remote's tip has passed, which says nothing about another commit that is checked out.
+    let wait = "tk fleet --commit HEAD --wait dev --wait-timeout 1s";
+    laptop.run_raw("cd clone; treekeeper sync --cluster dev-1 --path base --wait");
+    let text = laptop.run_raw(&format!("cd clone; {wait}"));
+    assert!(text.ends_with("[0]"), "{text}");
+    laptop.run_raw("cd clone; git commit -q --allow-empty -m Unpushed");
+    let head = laptop.run_raw("git -C clone rev-parse --short=12 HEAD");
+    for options in ["", "--url $ORIGIN"] {
+        let text = laptop.run_raw(&format!("cd clone; {wait} {options}"));
+        assert!(text.contains(&head) && !text.ends_with("[0]"), "{text}");
+    }
 }
 
 #[test]

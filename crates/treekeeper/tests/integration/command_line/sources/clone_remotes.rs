@@ -301,6 +301,8 @@ fn head_is_the_checkout() {
     for options in ["", "--url ~/team.git"] {
         let text = check(options);
         assert!(text.contains("shop.zk:2") && !text.ends_with("[0]"), "{text}");
+        let text = team.run(&format!("cd ann; tk plan --base main --revision HEAD {options}"));
+        assert!(text.contains("shop.zk:2") && !text.ends_with("[0]"), "{text}");
     }
 
     assert_snapshot!(team.run("cd ann; edit 5; tk plan --revision HEAD"), @r#"

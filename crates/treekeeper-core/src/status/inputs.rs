@@ -66,6 +66,8 @@ pub struct StatusInputs {
     pub is_complete: bool,
     /// Whether this machine lacks the settings with which the cluster is synced and watched.
     pub is_unconfigured: bool,
+    /// Why a daemon's configuration may neither sync nor heal the cluster; safe to print.
+    pub unguarded: Option<String>,
     /// Why the cluster can't be read now.
     pub outage: Option<String>,
     /// Whether another replica leads.

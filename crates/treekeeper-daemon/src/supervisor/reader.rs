@@ -508,6 +508,7 @@ impl Sources {
                     known.busy.clone_from(&published.busy);
                     known.contested.clone_from(&published.contested);
                     known.heal_failure.clone_from(&published.heal_failure);
+                    known.unguarded.clone_from(&published.unguarded);
                     known.git_failure.clone_from(&published.git_failure);
                     known.leader_git_failure.clone_from(&published.leader_git_failure);
                 });

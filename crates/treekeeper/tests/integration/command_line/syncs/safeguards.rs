@@ -172,6 +172,36 @@ fn daemon_without_a_safeguard_neither_deploys_nor_heals_until_it_is_dropped() {
 }
 
 #[test]
+fn daemon_reports_a_lacking_safeguard_before_the_next_commit() {
+    let mut fixture = guarded(VETO);
+    fixture.configure("");
+    let token = fixture.token("ada --role admin");
+    fixture.treekeeper.file("token", token);
+    fixture.start_daemon(&["--tokens", "tokens", "--poll", "1s"]);
+    let server = format!("--server http://{} --token-file token", fixture.address());
+    let status = |options: &str| fixture.run(&format!("status {options} {server}")).stdout;
+
+    let problem = "the daemon can neither deploy nor heal: this configuration lacks safeguards that \
+                   ci@runner recorded for the cluster: [[before_sync]] for /**";
+    wait("the problem", || status("--json").contains(problem));
+    assert!(status("--json --fetch").contains(problem));
+
+    // The refusal of a commit replaces the problem.
+    fixture.push(2);
+    wait("the refused sync", || {
+        status("--json").contains("the daemon's configuration")
+    });
+    assert!(!status("--json").contains(problem));
+
+    fixture
+        .run(&format!("sync --outside-stages --adopt {server}"))
+        .expect(0);
+    wait("a status without problems", || {
+        status("--json").parse::<serde_json::Value>().unwrap()["problems"] == serde_json::json!([])
+    });
+}
+
+#[test]
 fn other_machine_honors_the_recorded_ownership() {
     let fixture = guarded("ownership.ignore = ['/app/run']\nownership.create_only = ['/app/seed']");
     for (workers, seed) in [(2, 1), (3, 2)] {

@@ -133,6 +133,8 @@ pub enum Condition {
     Unconfigured,
     /// The next commit brings back nothing that was rolled back.
     Reverted,
+    /// The next commit brings back a change that was rolled back.
+    Reintroduced,
     /// A sync or another client holds the cluster lock.
     Locked,
     Standby,
@@ -308,6 +310,7 @@ impl Condition {
             Self::HostsAtFault => "the hosts also failed to deploy the rollback's target".into(),
             Self::FailedInStage(scope) => phrase!("{} was also rejected in other clusters", scope.commit),
             Self::NoDaemon(daemon) => daemon.presence.message().into(),
+            Self::Reintroduced => "the next commit reintroduces a change that was rolled back".into(),
             Self::Reverted => "the next commit does not reintroduce any change that was rolled back".into(),
             Self::Unconfigured => "this machine lacks the cluster's safeguards".into(),
             Self::Locked => "the cluster lock is held".into(),

@@ -358,8 +358,12 @@ fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
             all.push(Condition::Undeployed);
         }
     }
-    if relapse(known, reading).is_some_and(|(_, recurrence)| recurrence.changes.is_empty()) {
-        all.push(Condition::Reverted);
+    if let Some((_, recurrence)) = relapse(known, reading) {
+        all.push(if recurrence.changes.is_empty() {
+            Condition::Reverted
+        } else {
+            Condition::Reintroduced
+        });
     }
     if reading.names_another_version() {
         all.push(Condition::VersionChanged);

@@ -81,6 +81,7 @@ fn meaning(kind: Kind) -> Meaning {
         NoDaemon        => (W::Ok,          None,                        None,                        None),
         Unconfigured    => (W::Ok,          None,                        None,                        None),
         Reverted        => (W::Ok,          None,                        None,                        None),
+        Reintroduced    => (W::Ok,          None,                        None,                        None),
         Locked          => (W::Ok,          None,                        None,                        None),
     };
     Meaning { state, exit, sync, health }

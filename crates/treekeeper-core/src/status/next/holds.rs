@@ -123,7 +123,7 @@ impl Situation<'_> {
 
 /// Returns the review of a commit that may still have a failed change. It names no commit, because any commit of the
 /// failed push can be the cause; the plan names those whose znodes return.
-fn check_for_relapse() -> Step {
+pub(super) fn check_for_relapse() -> Step {
     Step::inspect(
         "review the next sync; if it reintroduces a change that was rolled back, push a revert first",
         Subject::Plan,

@@ -285,6 +285,7 @@ impl Situation<'_> {
             | Is::NoDaemon(_)
             | Is::Unconfigured
             | Is::Reverted
+            | Is::Reintroduced
             | Is::NeverSynced
             | Is::NoRepository
             | Is::Locked

@@ -11,7 +11,7 @@ use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::daemon;
 use super::drift::OVERWRITES;
-use super::holds::end_of;
+use super::holds::{check_for_relapse, end_of};
 use super::situation::{Situation, without_plan};
 use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
@@ -98,6 +98,8 @@ impl Situation<'_> {
         }
         match &next.attempt {
             Some(attempt) if !self.may_fix(attempt) => None,
+            // The plan names the change, before it offers the sync.
+            _ if self.has(Kind::Reintroduced) => Some(check_for_relapse()),
             Some(attempt) if attempt.plan.is_some() && !attempt.is_of_other_branch && !is_held => {
                 self.sync_of(attempt, "deploy", &self.commit_to_deploy())
             }

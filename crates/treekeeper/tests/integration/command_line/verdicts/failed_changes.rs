@@ -345,6 +345,23 @@ fn plan_and_unpin_warn_that_a_change_rolled_back_by_hand_returns() {
 }
 
 #[test]
+fn status_asks_for_a_review_before_a_change_rolled_back_by_hand_returns() {
+    let fixture = Fixture::new();
+    for workers in [1, 2] {
+        fixture.push(workers);
+        fixture.run("sync").expect(0);
+    }
+    fixture.run("rollback 1").expect(0);
+    fixture.run("unpin").expect(0);
+    let status = || fixture.run("status --fetch").stdout;
+    assert!(status().contains("review the next sync"), "{}", status());
+    assert!(!status().contains("`treekeeper sync`"), "{}", status());
+
+    fixture.push_files(&[GOOD, OTHER]);
+    assert!(status().contains("`treekeeper sync`"), "{}", status());
+}
+
+#[test]
 fn harmless_commit_is_not_blamed_alone_for_the_value_of_an_unreadable_one() {
     let harmless_first = [
         "workers = 1\n  note = 1",

@@ -32,6 +32,12 @@ fn write_then(
     finish: impl FnOnce() -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     let failed = |error| Problem::from(FileError::writing(place, error)).with_code(Code::FILE_SYSTEM);
+    if place.is_file() {
+        let message = format!("{} already exists", printable(&place.to_string_lossy()));
+        return Err(Problem::error(message)
+            .with_code(Code::FILE_SYSTEM)
+            .with_hint("choose a new name"));
+    }
     let is_empty = match fs::read_dir(place) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) if error.kind() == ErrorKind::NotFound => true,

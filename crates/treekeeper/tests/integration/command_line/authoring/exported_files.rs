@@ -108,6 +108,11 @@ fn single_znode_is_exported_as_a_single_file() {
     assert_eq!(written, "<schema name=\"shop\"/>\n");
     fixture.commit_work_tree("adopted");
     assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
+
+    assert_snapshot!(export(&fixture, &["--layout", "files", "/configs/shop/schema.xml", file]), @"
+    error[TK1209]: schema.xml already exists
+    hint: choose a new name
+    ");
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
             )
         }
         None => phrase!(
-            "note: {} would be backed up first, because the data is not in git",
+            "note: {} would be backed up first, to preserve the live data",
             znodes
         ),
     };

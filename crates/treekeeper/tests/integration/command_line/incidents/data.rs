@@ -200,7 +200,7 @@ fn import_deletes_only_with_trim_and_within_imported_subtrees() {
     + /app/new
     - /app/web
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    note: 2 znodes would be backed up first, because the data is not in git
+    note: 2 znodes would be backed up first, to preserve the live data
     ");
     assert_eq!(fixture.freeze(), before);
     assert_snapshot!(fixture.said(&["import", file]), @"

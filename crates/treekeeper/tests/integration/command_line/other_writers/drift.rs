@@ -202,7 +202,7 @@ fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     let output = fixture.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(fixture.words(&output.stderr), @r#"
     Plan for commit <first short> "Edit" (branch main):
-    note: 2 znodes would be backed up first, because the data is not in git
+    note: 2 znodes would be backed up first, to preserve the live data
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a/b", "/z/extra"]` to [ownership] in treekeeper.toml

@@ -136,7 +136,7 @@ fn rewritten_history_requires_allow_rewind() {
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <third short> "Edit" (branch main):
-    note: 1 znode would be backed up first, because the data is not in git
+    note: 1 znode would be backed up first, to preserve the live data
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: restore the branch, or `git merge` the deployed commit into it and push

@@ -317,7 +317,7 @@ fn drift_persists_until_sync_repair() {
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
-    note: 2 znodes would be backed up first, because the data is not in git
+    note: 2 znodes would be backed up first, to preserve the live data
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync does not revert
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: if the drift is an application's state, keep that state out of the files and add `ignore = ["/a/c", "/a/extra"]` to [ownership] in treekeeper.toml

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use treekeeper_testkit::waiting::{side_by_side, wait};
 
 use crate::support::fixture::Fixture;
@@ -130,7 +130,8 @@ impl Scene {
         wait(&format!("{}: the same first step everywhere", self.story), || {
             status = serde_json::from_str(&self.run("status --fetch --json")).unwrap();
             let first = &status["next_steps"][0];
-            let is_moving = first["kind"] == "wait" || first["action"] == "sync";
+            let is_moving =
+                first["kind"] == "wait" || first["action"] == "sync" || asks_only_for_a_review(&status);
             assert!(
                 self.has_daemon || first["kind"] != "wait",
                 "{}\n{first}",
@@ -188,6 +189,10 @@ impl Scene {
             let status = self.settled_status();
             let story = format!("{}\n{}", self.story, self.run("status"));
             let blamed = self.blamed_commits();
+            if asks_only_for_a_review(&status) {
+                self.review_and_deploy(&story);
+                continue;
+            }
             let steps = status["next_steps"].as_array().unwrap();
 
             let Some(step) = steps.iter().find(|step| step["kind"] != "inspect") else {
@@ -216,6 +221,20 @@ impl Scene {
         panic!("{}: {STEPS_MAX} steps were not enough", self.story);
     }
 
+    /// Runs the plan of a commit that brings a harmless change back, and the sync that the plan offers.
+    fn review_and_deploy(&self, story: &str) {
+        assert_eq!(self.bad_commit, None, "{story}");
+        let plan = self.fixture.run(&format!("plan --cluster {}", self.cluster));
+        assert!(plan.stderr.contains("reintroduces"), "{story}\n{}", plan.stderr);
+
+        let hint = plan
+            .stderr
+            .lines()
+            .find(|line| line.starts_with("hint: if the plan is as intended"));
+        let command = hint.expect(&plan.stderr).split('`').nth(1);
+        self.take(&json!({ "action": "sync", "command": command }), story);
+    }
+
     /// Runs the command of a step. A sync may find that its commit fails, but must not end without a verdict.
     fn take(&self, step: &Value, story: &str) {
         let command = step["command"].as_str().unwrap();
@@ -231,6 +250,14 @@ impl Scene {
             );
         }
     }
+}
+
+/// Returns whether the only step is to review the next sync, for which a daemon does not wait.
+fn asks_only_for_a_review(status: &Value) -> bool {
+    let [step] = &status["next_steps"].as_array().unwrap()[..] else {
+        return false;
+    };
+    step["text"].as_str().unwrap().starts_with("review the next sync")
 }
 
 fn check(cluster: &'static str, on_failure: &str) {

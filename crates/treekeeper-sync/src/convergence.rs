@@ -390,7 +390,7 @@ mod tests {
             ..HostRecord::default()
         };
         let said = String::from_utf8(record.to_bytes(Some(&version("a")))).unwrap();
-        insta::assert_snapshot!(said, @r#"{"agent":"treekeeper 0.11.0","error":"exit code 3","name":"web-1.example.com","since":"1970-01-01T00:00:00Z","state":"error","version":"a"}"#);
+        insta::assert_snapshot!(said, @r#"{"agent":"treekeeper 0.12.0","error":"exit code 3","name":"web-1.example.com","since":"1970-01-01T00:00:00Z","state":"error","version":"a"}"#);
         let first = HostRecord::default().to_bytes(None);
         assert!(String::from_utf8(first).unwrap().contains(r#""version":null"#));
     }

@@ -293,7 +293,7 @@ mod tests {
         samples.retain(|line| !line.contains("forge=") || line.contains("forge=\"other\""));
         samples.sort_unstable();
         insta::assert_snapshot!(samples.join("\n"), @r#"
-        treekeeper_build_info{version="0.11.0"} 1
+        treekeeper_build_info{version="0.12.0"} 1
         treekeeper_cluster_info{cluster="production"} 1
         treekeeper_contested_paths 0
         treekeeper_convergence_age_seconds 0.0

@@ -44,7 +44,7 @@ fn default_values_render_a_daemon_without_an_ingress() {
 fn readme_example_values_are_valid() {
     let objects = rendered(&examples("contrib/helm/treekeeper/README.md")[0]);
     let image = &container(&objects)["image"];
-    assert_eq!(image, "registry.example.com/treekeeper:0.11.0");
+    assert_eq!(image, "registry.example.com/treekeeper:0.12.0");
 }
 
 #[test]

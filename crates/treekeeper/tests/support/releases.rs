@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 10, "0.1.0 to 0.10.0 are recorded");
+        assert!(releases.len() >= 11, "0.1.0 to 0.11.0 are recorded");
         releases
     }
 
@@ -68,6 +68,11 @@ impl Release {
     /// Returns the releases whose history tells an automatic rollback from an operator's.
     pub fn with_automatic_rollbacks() -> impl Iterator<Item = Release> {
         Release::with_shared_roots().filter(|release| release.version != "0.9.0")
+    }
+
+    /// Returns the releases that record safeguards, the ACLs of deleted znodes and owed reindexes.
+    pub fn with_recorded_safeguards() -> impl Iterator<Item = Release> {
+        Release::with_automatic_rollbacks().filter(|release| release.version != "0.10.0")
     }
 
     pub fn path(&self, name: &str) -> String {

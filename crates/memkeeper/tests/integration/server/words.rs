@@ -28,7 +28,7 @@ fn srvr_output_matches_the_zookeeper_format() {
     let mut client = Raw::connect(&server);
     client.call(&create("/a"));
     insta::assert_snapshot!(ask(&server, "srvr"), @r"
-    Zookeeper version: 3.8.0-memkeeper-0.11.0, built on 2026-01-01 00:00 UTC
+    Zookeeper version: 3.8.0-memkeeper-0.12.0, built on 2026-01-01 00:00 UTC
     Latency min/avg/max: 0/0.0/0
     Received: 1
     Sent: 2
@@ -47,7 +47,7 @@ fn mntr_reports_the_same_keys_as_zookeeper() {
     client.call(&create("/a"));
     client.call(&create_with("/a/e", b"7 bytes", CreateMode::Ephemeral));
     insta::assert_snapshot!(ask(&server, "mntr"), @r"
-    zk_version	3.8.0-memkeeper-0.11.0, built on 2026-01-01 00:00 UTC
+    zk_version	3.8.0-memkeeper-0.12.0, built on 2026-01-01 00:00 UTC
     zk_server_state	standalone
     zk_avg_latency	0.0
     zk_min_latency	0

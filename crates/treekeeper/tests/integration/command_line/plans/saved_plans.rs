@@ -46,7 +46,7 @@ fn plan_file_is_readable_json_with_mode_0600() {
     {
     "kind":"treekeeper-plan",
     "schema":1,
-    "treekeeper":"0.11.0",
+    "treekeeper":"0.12.0",
     "created":{"at":"TIME","by":"MACHINE"},
     "zookeeper":"SERVER/CHROOT",
     "repository":"<first>",

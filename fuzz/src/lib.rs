@@ -13,11 +13,12 @@ use std::sync::Arc;
 use memkeeper::database::{Connect, Connected, Database, DatabaseOptions, SessionId};
 use memkeeper::wire::{self, Frame, Operation};
 use treekeeper_model::{
-    DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid, decode, encode, json_value, write_json,
+    DataVersion, DesiredTree, LiveNode, LiveTree, SourceFile, ZnodePath, Zxid, decode, encode, json_value,
+    write_json,
 };
 use treekeeper_sources::expression::{evaluate, evaluate_property};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::{FileTree, ParseLimits, SourceFile, canonical, parse, to_json};
+use treekeeper_sources::treefile::{FileTree, ParseLimits, canonical, parse, to_json};
 use treekeeper_sync::plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_testkit::wire as client;
 

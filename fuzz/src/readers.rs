@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
 use treekeeper_model::backup::{PartName, read_index};
-use treekeeper_model::{Layout, Mount, Observed};
+use treekeeper_model::{Layout, Mount, Observed, SourceFile};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sources::layer::{LayerLimits, leaves};
-use treekeeper_sources::treefile::SourceFile;
 
 /// A properties file: see [`keys`].
 pub fn properties(bytes: &[u8]) {

@@ -15,10 +15,12 @@ mod znodes;
 
 pub use commit::acl_rules;
 pub use commit::allowance::{AllowKind, Allowance, Allowed};
+pub use commit::branch::{BranchChoice, GitFailure, Relation, TargetBranch};
 pub use commit::desired::{
     DesiredNode, DesiredTree, MountWarnings, Mounted, MountedDirectory, Part, RootScope, SkippedFile,
 };
 pub use commit::file_finding::{Affected, FileFinding, Fingerprint};
+pub use commit::source_file::SourceFile;
 pub use commit::tree_digest::TreeDigest;
 pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::Intent;

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use treekeeper_model::acl::{ALL, READ};
 use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, Revision};
+use treekeeper_model::{DesiredTree, Relation, Revision, SourceFile};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::exchange::Expected;
-use treekeeper_sync::gate::Relation;
 use treekeeper_sync::operation::stepper::Answer;
 use treekeeper_sync::operation::{Failure, KnownCommits};
 

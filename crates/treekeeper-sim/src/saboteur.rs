@@ -3,8 +3,7 @@
 
 use memkeeper::database::{Create, CreateMode};
 use treekeeper_model::cluster::{ClusterReading, StateNode};
-use treekeeper_model::{ClusterVersion, LiveTree, Observed, SharedBytes, ZnodePath};
-use treekeeper_sync::gate::Relation;
+use treekeeper_model::{ClusterVersion, LiveTree, Observed, Relation, SharedBytes, ZnodePath};
 use treekeeper_sync::operation::stepper::{Answer, Request};
 use treekeeper_sync::operation::{CommitAnswer, LockAnswer};
 

@@ -5,7 +5,6 @@
 
 mod admission;
 mod blocker;
-mod branch;
 mod conflicts;
 mod convergence;
 mod edits;
@@ -26,13 +25,15 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
-use treekeeper_model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
+use treekeeper_model::{
+    BranchChoice, ClusterVersion, DataVersion, Intent, Observed, Relation, Revision, TargetBranch,
+    whole_seconds,
+};
 
 use crate::action::Overrides;
 
 pub use admission::{Admission, PastSync, replaced_before_heal};
 pub use blocker::Blocker;
-pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;
 pub use convergence::{ConvergenceState, HostConvergence};
 pub use host_failure::{Blame, HostFailure};
@@ -42,20 +43,6 @@ pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
 pub use undone::{ADDITION_NEEDS_RETRY, ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
 pub use withheld::Withheld;
-
-/// How the commit to deploy relates to the deployed one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Relation {
-    Same,
-    /// The deployed commit is an ancestor: the ordinary case.
-    Forward,
-    /// The deployed commit descends from the new one.
-    Backward,
-    /// Each has commits that the other lacks.
-    Diverged,
-    /// The deployed commit is not in the repository.
-    Unknown,
-}
 
 /// The intent, grants and lock style of a sync, which the gates check against.
 #[derive(Clone, Debug, Default)]

@@ -12,11 +12,11 @@ pub use self::command::Command;
 use self::fixes::{fixing, of_file};
 use self::safe_steps::safe_steps;
 pub use self::sync_command::{SyncCommand, consequence, overrides_of};
-use treekeeper_model::AllowKind;
 use treekeeper_model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
-use treekeeper_model::{Phrase, Revision, phrase, printable, shell_word};
+use treekeeper_model::{
+    AllowKind, BranchChoice, Phrase, Revision, TargetBranch, phrase, printable, shell_word,
+};
 
-use crate::gate::{BranchChoice, TargetBranch};
 use crate::plan::saved::SavedFault;
 
 /// The warning of a command that was to drop safeguards from a daemon's record.

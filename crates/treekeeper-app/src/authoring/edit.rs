@@ -9,10 +9,12 @@ use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::{MASK, SecretNames, looks_secret};
-use treekeeper_model::{Overlay, RESERVED_ROOTS, RootScope, Text, Value, ZnodePath, printable, quoted};
+use treekeeper_model::{
+    Overlay, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
+};
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
-use treekeeper_sources::treefile::{self, Diagnostic, FileTree, SourceFile};
+use treekeeper_sources::treefile::{self, Diagnostic, FileTree};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_sync::plan::Trim;
 

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use treekeeper_core::adoption::Additions;
-use treekeeper_model::{printable, text_file};
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::{SourceFile, printable, text_file};
 
 use crate::engine::{self, RepositorySettings, SettingsFault};
 use crate::files::file_error::FileError;

@@ -8,12 +8,12 @@ use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, printable};
+use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, SourceFile, printable};
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
 };
-use treekeeper_sources::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
+use treekeeper_sources::treefile::{self, Diagnostic, Label, directory_of};
 use treekeeper_sync::solr;
 
 use super::schemas;

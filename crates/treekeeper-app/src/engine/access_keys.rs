@@ -9,9 +9,9 @@ use toml::Spanned;
 use treekeeper_model::acl::permissions;
 use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{FilePattern, quoted};
+use treekeeper_model::{FilePattern, SourceFile, quoted};
 use treekeeper_sources::layer::EncryptedFiles;
-use treekeeper_sources::treefile::{Label, SourceFile};
+use treekeeper_sources::treefile::Label;
 
 /// The maximum number of globs in all ACL rules of a file.
 const ACL_GLOBS_MAX: usize = 10_000;

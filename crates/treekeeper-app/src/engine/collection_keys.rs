@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use toml::Spanned;
-use treekeeper_model::DesiredTree;
-use treekeeper_sources::treefile::{Diagnostic, Label, SourceFile};
+use treekeeper_model::{DesiredTree, SourceFile};
+use treekeeper_sources::treefile::{Diagnostic, Label};
 use treekeeper_sync::solr::DeclaredCollection;
 
 /// The declared collections by name, each with its place.

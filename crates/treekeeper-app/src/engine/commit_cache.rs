@@ -4,9 +4,8 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Relation, Revision};
 use treekeeper_sources::layer::Rules;
-use treekeeper_sync::gate::Relation;
 use treekeeper_sync::operation::{Failure, KnownCommits};
 
 use super::commit_tree::CommitTree;

@@ -6,10 +6,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_model::{DesiredTree, Revision};
+use treekeeper_model::{DesiredTree, Revision, SourceFile};
 use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
 use treekeeper_sources::layer::{self, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
-use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::{Evaluation, Failure, ValidFiles};
 
 use super::decrypt::Decrypters;

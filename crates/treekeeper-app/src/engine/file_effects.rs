@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::file_path::{below, spelled};
-use treekeeper_model::{Layout, Mount, Revision};
+use treekeeper_model::{Layout, Mount, Revision, SourceFile};
 use treekeeper_sources::layer::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
-use treekeeper_sources::treefile::{SourceFile, directory_of, named_files};
+use treekeeper_sources::treefile::{directory_of, named_files};
 use treekeeper_sync::operation::Failure;
 
 use super::RepositorySource;

@@ -12,10 +12,10 @@ use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
+use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::{
     Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules,
 };
-use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sources::treefile::budget::Budget;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};

@@ -4,12 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::controller::Mirrored;
-use treekeeper_core::status::GitFailure;
 use treekeeper_model::file_path::spelled;
-use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
-use treekeeper_sources::treefile::{Diagnostic, SourceFile, named_files};
-use treekeeper_sync::gate::Relation;
+use treekeeper_sources::treefile::{Diagnostic, named_files};
 use treekeeper_sync::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
 
 use super::commit_cache::{CachedCommit, CommitCache};

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::adoption::EXCLUDED_MAX;
+use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::validation::Rule;
-use treekeeper_sources::treefile::{Label, SourceFile};
+use treekeeper_sources::treefile::Label;
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.
 const RULES_MAX: usize = 1_000;

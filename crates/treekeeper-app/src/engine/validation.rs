@@ -4,10 +4,9 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::DesiredTree;
+use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_sources::layer::DeclaredMount;
 use treekeeper_sources::layer::validation::{Checks, Sources};
-use treekeeper_sources::treefile::SourceFile;
 
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::git_failure::failure;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::validation::wildcard_warning;
-use treekeeper_sources::treefile::{Diagnostic, Label, SourceFile};
+use treekeeper_sources::treefile::{Diagnostic, Label};
 
 /// The keys whose values are lists of globs.
 const KEYS: [&str; 6] = ["create_only", "exclude", "files", "ignore", "paths", "protect"];

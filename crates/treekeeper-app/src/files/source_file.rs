@@ -5,8 +5,8 @@ use std::io::Read;
 use std::iter;
 use std::path::Path;
 
+use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::Rules;
-use treekeeper_sources::treefile::SourceFile;
 
 use super::file_error::FileError;
 use crate::engine::with_file_values;

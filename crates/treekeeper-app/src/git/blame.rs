@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Relation, Revision};
 
 use super::error::GitError;
-use super::history::{LOG_ONE, Relation};
+use super::history::LOG_ONE;
 use super::mirror::Mirror;
 use super::process::Input;
 

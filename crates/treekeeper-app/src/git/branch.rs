@@ -6,8 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use treekeeper_model::Revision;
-use treekeeper_sync::gate::{BranchChoice, TargetBranch};
+use treekeeper_model::{BranchChoice, Revision, TargetBranch};
 
 use super::error::GitError;
 use super::mirror::Mirror;

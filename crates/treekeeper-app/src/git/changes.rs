@@ -2,8 +2,7 @@
 //!
 //! This module reports no errors: if it has no result, the whole commit is read, and that read reports the error.
 
-use treekeeper_model::Revision;
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::{Revision, SourceFile};
 
 use super::below::{CommitFiles, FileSource};
 use super::listing::{Changed, Entry, EntryChange, kind_of};

@@ -8,7 +8,7 @@ use std::io::{ErrorKind, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::SourceFile;
 
 use super::committed::Committed;
 use super::error::{EntryKind, GitError};

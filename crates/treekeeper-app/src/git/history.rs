@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::time::SystemTime;
 
+use treekeeper_model::Relation;
 use treekeeper_model::Revision;
-pub use treekeeper_sync::gate::Relation;
 
 use super::error::GitError;
 use super::mirror::Mirror;

@@ -52,7 +52,7 @@ pub use directory::{read_committed, read_directory, read_files, read_settings, u
 pub use environment::Environment;
 pub use error::{EntryKind, GitError, HeadKind, Limit};
 pub use halt::Halt;
-pub use history::{BranchLead, CommitMetadata, Relation};
+pub use history::{BranchLead, CommitMetadata};
 pub use listing::{Changed, Entry, EntryChange, read_listing};
 pub use mask::without_user;
 pub use mirror::Mirror;

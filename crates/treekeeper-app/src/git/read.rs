@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use treekeeper_model::file_path::spelled;
-use treekeeper_model::{Layers, Revision};
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::{Layers, Revision, SourceFile};
 
 use super::FileSink;
 use super::blob_cache::BlobCache;

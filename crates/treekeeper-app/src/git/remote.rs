@@ -6,8 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use treekeeper_core::status::GitFailure;
-use treekeeper_model::Revision;
+use treekeeper_model::{GitFailure, Revision};
 
 use super::complaint::{
     UNKNOWN_FIX, is_about_credential, is_disk_full, is_object_error, is_permanent, was_cut_off,

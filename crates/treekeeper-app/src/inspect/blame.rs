@@ -13,11 +13,11 @@ use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{
-    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
-    counted, decode, file_path, printable, utc,
+    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, SourceFile, Text, Value,
+    ZnodePath, counted, decode, file_path, printable, utc,
 };
 use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
-use treekeeper_sources::treefile::{self, FileTree, SourceFile};
+use treekeeper_sources::treefile::{self, FileTree};
 use treekeeper_sync::operation::{KnownCommits, Timestamp};
 
 pub use super::blame_input::BlameInput;

@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::Revision;
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::{Revision, SourceFile};
 
 use crate::engine::RepositorySource;
 use crate::git::BlamedCommit;

@@ -13,11 +13,10 @@ use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Ser
 use treekeeper_core::observation::Records;
 use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::status::GitFailure;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
 use treekeeper_model::skipped::SkippedReplicas;
-use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
+use treekeeper_model::{GitFailure, OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};

@@ -3,8 +3,8 @@
 use serde_json::json;
 use treekeeper_model::cluster::{ClusterReading, HostsNode, Meaning};
 use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
-use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault};
-use treekeeper_sync::gate::{Relation, Target};
+use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault, Relation};
+use treekeeper_sync::gate::Target;
 
 use super::*;
 use crate::promotion::{Branch, LEDGER_PATH, Ledger, OnFailure, Stage, StageRecord, WatchRules};

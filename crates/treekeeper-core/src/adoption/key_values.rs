@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::{Layout, LiveTree, Mount, NodeId};
+use treekeeper_model::{Layout, LiveTree, Mount, NodeId, SourceFile};
 use treekeeper_sources::layer::{Rules, leaves, print_leaves};
-use treekeeper_sources::treefile::SourceFile;
 
 use super::formats::{is_document_name, is_json};
 

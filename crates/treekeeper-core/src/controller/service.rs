@@ -8,7 +8,7 @@ use futures_util::Stream;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
-use treekeeper_model::{OnDrift, Revision, ZnodePath};
+use treekeeper_model::{GitFailure, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
 use treekeeper_sync::intervention;
@@ -25,7 +25,6 @@ use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
-use crate::status::GitFailure;
 use crate::status::drift::Compared;
 
 /// The cancellation token of a service's runtime.

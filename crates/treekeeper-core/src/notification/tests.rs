@@ -4,7 +4,7 @@ use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
 };
 use treekeeper_model::follow_up::StepFailure;
-use treekeeper_model::{ClusterVersion, DataVersion, Revision};
+use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;
@@ -14,7 +14,7 @@ use super::*;
 use crate::observation::ReadingWithRecords;
 use crate::status::drift::Drift;
 use crate::status::reading::ReadingWithDrift;
-use crate::status::{Attempt, ClusterStatus, GitFailure, StatusInputs};
+use crate::status::{Attempt, ClusterStatus, StatusInputs};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";

@@ -7,12 +7,12 @@ use treekeeper_model::cluster::{Pin, StopNote};
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{Fragment, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
+use treekeeper_model::{Fragment, GitFailure, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
-use super::inputs::{GitFailure, HeldBack};
+use super::inputs::HeldBack;
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, RetryScope, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};

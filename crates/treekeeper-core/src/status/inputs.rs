@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::{Phrase, Revision};
+use treekeeper_model::{GitFailure, Phrase, Revision};
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 
@@ -123,19 +123,6 @@ impl RollbackPlan {
         };
         basis(&self.reading) == basis(now)
     }
-}
-
-/// A series of failed fetches.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GitFailure {
-    /// The time of the first failure.
-    pub since: Timestamp,
-    /// The message of the last failure.
-    pub reason: String,
-    /// The advice for it, unless it is known to pass by itself; safe to print.
-    pub fix: Option<String>,
-    /// Whether the git host has refused the credential, or git has none.
-    pub is_denied: bool,
 }
 
 /// The tip of the branch.

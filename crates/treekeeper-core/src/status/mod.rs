@@ -18,9 +18,11 @@ mod without_data;
 
 use std::sync::Arc;
 
+use treekeeper_model::GitFailure;
+
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
-pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
+pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub(crate) use without_data::{STEP_FAILED, WITHHELD};

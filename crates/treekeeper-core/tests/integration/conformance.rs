@@ -18,11 +18,11 @@ use different::DIFFERENT;
 use treekeeper_model::links::{KnownZnodes, LinkError, property, resolve};
 use treekeeper_model::python::{Prefix, write_repr};
 use treekeeper_model::{
-    DataVersion, LiveNode, LiveTree, NodeData, NodeId, Properties, Text, Value, ZnodePath, Zxid, decode,
-    encode, json_value,
+    DataVersion, LiveNode, LiveTree, NodeData, NodeId, Properties, SourceFile, Text, Value, ZnodePath, Zxid,
+    decode, encode, json_value,
 };
 use treekeeper_sources::treefile::{
-    Diagnostic, FileTree, ParseLimits, PrintOptions, SourceFile, export as export_file, parse, to_json,
+    Diagnostic, FileTree, ParseLimits, PrintOptions, export as export_file, parse, to_json,
 };
 
 /// Ok if a case gives the original's result, otherwise what it gave.

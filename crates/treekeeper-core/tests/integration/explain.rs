@@ -18,15 +18,16 @@ use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
-    ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
+    BranchChoice, ClusterVersion, Overlay, Ownership, OwnershipRule, Relation, Revision, RuleSource, Share,
+    SourceFile, TargetBranch, Text, Value, ZnodePath,
 };
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::validation::{Checks, Rule, Sources, wildcard_warning};
 use treekeeper_sources::layer::{
     LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,
 };
-use treekeeper_sources::treefile::{Label, ParseLimits, SourceFile, parse, warnings};
-use treekeeper_sync::gate::{Absence, Blocker, BranchChoice, MissingHost, Relation, TargetBranch};
+use treekeeper_sources::treefile::{Label, ParseLimits, parse, warnings};
+use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 use treekeeper_sync::operation::{OpFault, Refusal, Stale};
 use treekeeper_sync::plan::saved::{SavedFault, StaleItem};
 use treekeeper_sync::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};

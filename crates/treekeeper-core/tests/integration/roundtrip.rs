@@ -9,11 +9,11 @@ use std::sync::Arc;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use treekeeper_model::{
-    DataVersion, LiveNode, LiveTree, NodeId, Properties, Text, Value, Zxid, decode, encode, json_value,
-    write_json,
+    DataVersion, LiveNode, LiveTree, NodeId, Properties, SourceFile, Text, Value, Zxid, decode, encode,
+    json_value, write_json,
 };
 use treekeeper_sources::treefile::{
-    Exported, FileTree, ParseLimits, PrintOptions, SourceFile, canonical, export, parse, print,
+    Exported, FileTree, ParseLimits, PrintOptions, canonical, export, parse, print,
 };
 
 fn live(data: Vec<u8>) -> LiveNode {

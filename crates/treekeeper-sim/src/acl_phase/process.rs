@@ -9,14 +9,12 @@ use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Relation, Revision, SourceFile, Tree, ZnodePath};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::exchange::{
     Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
     ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,
 };
-use treekeeper_sync::gate::Relation;
 use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
 use treekeeper_sync::operation::{
     BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{
-    Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, Text, Value,
-    ZnodePath,
+    Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, SourceFile, Text,
+    Value, ZnodePath,
 };
 use treekeeper_sources::layer::{LayerLimits, Rules, merge_at};
-use treekeeper_sources::treefile::{ParseLimits, SourceFile, parse};
+use treekeeper_sources::treefile::{ParseLimits, parse};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};

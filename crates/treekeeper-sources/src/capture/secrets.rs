@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use treekeeper_model::secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
 use treekeeper_model::{
-    DesiredTree, Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode,
-    file_path,
+    DesiredTree, Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, SourceFile, ZnodePath,
+    encode, file_path,
 };
 
 use super::editor::{DriftedZnode, Editor};
 use super::shared_json;
 use super::working_copy::{WorkingCopy, source, values};
 use crate::layer::Rules;
-use crate::treefile::{self, FileProperty, FileValues, SourceFile};
+use crate::treefile::{self, FileProperty, FileValues};
 
 /// Returns the znodes whose live data have a secret that the znode has neither in the deployed commit nor in the
 /// working copy, whose tree is `desired`.

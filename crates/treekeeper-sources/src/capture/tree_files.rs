@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::{
-    KeyOrder, NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path,
+    KeyOrder, NodeData, Properties, SharedBytes, SourceFile, Text, Value, ZnodePath, decode, encode,
+    file_path,
 };
 
 use super::batch::Splice;
 use super::editor::{Editor, ReadDeployed, Reason, alone, is_same};
 use super::text::TextFile;
 use crate::layer::{NodeOrigins, Origin, origins};
-use crate::treefile::{self, FileValues, PrintOptions, SourceFile, edit};
+use crate::treefile::{self, FileValues, PrintOptions, edit};
 
 /// The property whose value, if it is the only one, is the data of its znode.
 const TEXT: &str = "string_value";

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::{DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_model::{DesiredTree, SharedBytes, SourceFile, ZnodePath};
 
 use crate::layer::validation::Checks;
 use crate::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
-use crate::treefile::{Diagnostic, FileValues, SourceFile, named_files};
+use crate::treefile::{Diagnostic, FileValues, named_files};
 
 /// The bytes of files by name.
 pub(super) type Files = BTreeMap<String, SharedBytes>;

@@ -5,12 +5,11 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use treekeeper_model::{Mount, unprintable};
+use treekeeper_model::{Mount, SourceFile, unprintable};
 
 use super::text::{line_start, next_line, spliced};
 use crate::document::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use crate::layer::{LayerLimits, leaves};
-use crate::treefile::SourceFile;
 
 /// The indentation of a level in a file that has none yet.
 const INDENT: usize = 2;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 pub use self::group::MountEdit;
 use treekeeper_model::{
-    DesiredNode, DesiredTree, FileFinding, Part, RootScope, SharedBytes, Tree, ZnodePath,
+    DesiredNode, DesiredTree, FileFinding, Part, RootScope, SharedBytes, SourceFile, Tree, ZnodePath,
 };
 
 use self::group::MountGroup;
@@ -25,8 +25,8 @@ use self::merge::Origin;
 use self::walk::{Source, Walk};
 use super::vault::Secrets;
 use super::{ExpandedMounts, Rules, Vault};
+use crate::treefile;
 use crate::treefile::budget::Budget;
-use crate::treefile::{self, SourceFile};
 
 /// The desired tree of a valid commit, with the contribution of each source. A clone shares the trees.
 #[derive(Clone)]

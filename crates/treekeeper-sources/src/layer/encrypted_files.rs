@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, FileFinding, listed, printable};
+use treekeeper_model::{DesiredTree, FileFinding, SourceFile, listed, printable};
 
 use super::encrypted_rule::EncryptedFiles;
 use super::leaves::leaves_within;
 use super::{DeclaredMount, LayerLimits, Leaf};
+use crate::treefile::Diagnostic;
 use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, SourceFile};
 
 /// The znodes that may hold the plaintext of one `[decrypt.NAME]` section.
 #[derive(Clone, Debug)]

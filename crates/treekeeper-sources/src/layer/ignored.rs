@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
+use treekeeper_model::{DesiredTree, Ownership, OwnershipRule, SourceFile, ZnodePath};
 
-use crate::treefile::{Diagnostic, Label, SourceFile};
+use crate::treefile::{Diagnostic, Label};
 
 /// Returns a warning for the znodes that the files define and a repository file ignores.
 pub fn ignored_znodes(

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::{Layers, Overlay, RESERVED_ROOTS, ZnodePath};
+use treekeeper_model::{Layers, Overlay, RESERVED_ROOTS, SourceFile, ZnodePath};
 
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::refusal;
-use crate::treefile::{Diagnostic, FileNode, FileProperty, FileTree, SourceFile};
+use crate::treefile::{Diagnostic, FileNode, FileProperty, FileTree};
 
 /// The handling of a path such as `/a/b` when no file defines `/a`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

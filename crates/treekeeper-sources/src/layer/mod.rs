@@ -27,10 +27,10 @@ use std::sync::Arc;
 use smart_default::SmartDefault;
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
+use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, SourceFile, ZnodePath};
 
 use crate::treefile::budget::Budget;
-use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
+use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits};
 
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
 pub use encrypted_files::Destination;

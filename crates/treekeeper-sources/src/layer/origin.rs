@@ -6,10 +6,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::{Overlay, Text, Value, ZnodePath};
+use treekeeper_model::{Overlay, SourceFile, Text, Value, ZnodePath};
 
 use super::Rules;
-use crate::treefile::{FileTree, SourceFile};
+use crate::treefile::FileTree;
 
 /// A location in a file.
 #[derive(Clone, Debug)]

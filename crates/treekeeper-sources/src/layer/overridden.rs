@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::{Mount, Overlay, Text, Value};
+use treekeeper_model::{Mount, Overlay, SourceFile, Text, Value};
 
 use super::Rules;
 use super::leaves::{Leaf, leaves, overlaid, property_name};
-use crate::treefile::{FileValues, SourceFile, parse_with};
+use crate::treefile::{FileValues, parse_with};
 
 /// A file before and after a change. An absent file is empty.
 #[derive(Clone, Copy)]

@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{EncodeError, RESERVED_ROOTS};
+use treekeeper_model::{EncodeError, RESERVED_ROOTS, SourceFile};
 
 use super::draft::Place;
-use crate::treefile::{Diagnostic, Label, SourceFile};
+use crate::treefile::{Diagnostic, Label};
 
 /// The source files that labels refer to.
 pub(super) type Sources = [Arc<SourceFile>];

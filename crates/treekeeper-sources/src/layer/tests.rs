@@ -6,10 +6,10 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use treekeeper_model::{RootScope, Text, Value, json_value};
+use treekeeper_model::{RootScope, SourceFile, Text, Value, json_value};
 
 use super::*;
-use crate::treefile::{FileNode, FileProperty, SourceFile};
+use crate::treefile::{FileNode, FileProperty};
 
 /// Reads the notation: two blanks per level, `/name` a node, `key = JSON` a property.
 fn file(name: &str, text: &str) -> FileTree {

@@ -9,15 +9,15 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, Text, Value, ZnodePath, decode,
-    encode, hex,
+    DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, SourceFile, Text, Value, ZnodePath,
+    decode, encode, hex,
 };
 
 use super::encrypted_files::Destination;
 use super::encrypted_rule::EncryptedFiles;
 use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
 use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, SourceFile, unresolved_conflict};
+use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, unresolved_conflict};
 
 /// The prefix of every placeholder.
 const MARKER: &str = "treekeeper-encrypted:";

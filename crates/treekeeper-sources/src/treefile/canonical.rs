@@ -8,8 +8,10 @@ mod changes;
 use std::iter;
 use std::sync::Arc;
 
+use treekeeper_model::SourceFile;
+
 use super::lines::{self, Line};
-use super::{Diagnostic, FileNode, FileTree, FileValues, ParseLimits, SourceFile, parse_with, statements};
+use super::{Diagnostic, FileNode, FileTree, FileValues, ParseLimits, parse_with, statements};
 
 pub use changes::changes;
 

@@ -58,7 +58,9 @@ fn letters(comment: &str) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::{ParseLimits, SourceFile, canonical, parse};
+    use treekeeper_model::SourceFile;
+
+    use super::super::{ParseLimits, canonical, parse};
     use super::*;
 
     fn source(bytes: Vec<u8>) -> Arc<SourceFile> {

@@ -6,9 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Affected, FileFinding, Fingerprint};
-
-use super::SourceFile;
+use treekeeper_model::{Affected, FileFinding, Fingerprint, SourceFile};
 
 pub use render::{Region, escape, shown_line};
 

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json};
+use treekeeper_model::{
+    ChunkBuilder, Part, SharedBytes, SourceFile, Span, Tree, Value, json, text_file, write_json,
+};
 
 use super::budget::Budget;
 use super::file_values::directory_of;
 use super::sink::{Expressions, Key, Sink};
-use super::{FileValues, ParseLimits, SourceFile, parser};
+use super::{FileValues, ParseLimits, parser};
 use crate::expression::{self, ExpressionError};
 
 /// Returns a file's definition of each znode; `None` if the file has any error, or returns to a node that it has left.

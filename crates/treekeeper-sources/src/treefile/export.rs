@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
-    KeyOrder, LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path, is_of_zc_zk,
-    survives_as_properties,
+    KeyOrder, LiveTree, NodeId, Properties, SharedBytes, SourceFile, ZnodePath, decode, encode, file_path,
+    is_of_zc_zk, survives_as_properties,
 };
 
 use super::lines::{Line, read_back};
 use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};
-use super::{FileNode, FileTree, FileValues, ParseLimits, PrintOptions, SourceFile, parse_with, stored};
+use super::{FileNode, FileTree, FileValues, ParseLimits, PrintOptions, parse_with, stored};
 
 /// A live tree as a tree file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::{below, leads_outside, spelled};
-use treekeeper_model::{SharedBytes, Text, Value, printable};
+use treekeeper_model::{SharedBytes, SourceFile, Text, Value, printable};
 
 use super::lines::{self, Line, blank};
-use super::{GitFilterOutput, SourceFile, statements};
+use super::{GitFilterOutput, statements};
 use crate::expression::{self, ExpressionError};
 
 /// The contents of the files that values name, as far as they are available.

@@ -38,7 +38,9 @@ fn write_node(tree: &FileTree, node: &FileNode, out: &mut Vec<u8>) {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::{ParseLimits, SourceFile, parse};
+    use treekeeper_model::SourceFile;
+
+    use super::super::{ParseLimits, parse};
     use super::*;
 
     #[test]

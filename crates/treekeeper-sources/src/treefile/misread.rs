@@ -6,11 +6,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use treekeeper_model::secrets::{SecretNames, is_secret_place, looks_secret};
-use treekeeper_model::{Affected, FileFinding, ZnodePath};
+use treekeeper_model::{Affected, FileFinding, SourceFile, ZnodePath};
 
 use super::diagnostic::file_findings;
 use super::lines::{self, Line};
-use super::{Diagnostic, FileValues, Label, ParseLimits, SourceFile, parse_with, statements};
+use super::{Diagnostic, FileValues, Label, ParseLimits, parse_with, statements};
 use crate::expression::{may_be_misread, misread_parts};
 
 /// A misread value.

@@ -44,5 +44,5 @@ pub(crate) use parser::parse_within;
 pub use parser::{parse, parse_with};
 pub use printer::{PrintOptions, print};
 pub use statements::statements;
-pub use tree::{FileNode, FileProperty, FileTree, SourceFile};
+pub use tree::{FileNode, FileProperty, FileTree};
 pub use warnings::warnings;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::text_file::{BYTE_ORDER_MARK, text_start};
-use treekeeper_model::{check_name, json, unprintable};
+use treekeeper_model::{SourceFile, check_name, json, unprintable};
 
 use self::indents::{Indents, Item, Misplaced};
 use super::budget::{Budget, path_cost};
@@ -23,7 +23,7 @@ use super::siblings::Siblings;
 use super::sink::{Expressions, FileNodes, Key, Kind, Sink};
 use super::statements::{self, Length};
 use super::tree::{is_path, levels};
-use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
+use super::{Diagnostic, FileTree, FileValues, ParseLimits, stored};
 use crate::expression::{self, ExpressionError};
 
 /// Parses `source` and returns the tree and all diagnostics, in line order.

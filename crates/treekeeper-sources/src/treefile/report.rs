@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{EncodeError, PathError};
+use treekeeper_model::{EncodeError, PathError, SourceFile};
 
 use super::budget::OverBudget;
 use super::leftovers::GitFilterOutput;
-use super::{Diagnostic, Label, ParseLimits, SourceFile};
+use super::{Diagnostic, Label, ParseLimits};
 
 /// The diagnostics of one file, up to the limit.
 pub(super) struct Report<'a> {

@@ -5,12 +5,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::SourceFile;
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::SecretNames;
 
 use super::lines::{self, Line};
 use super::misread::misread_values;
-use super::{Diagnostic, Label, ParseLimits, SourceFile, statements};
+use super::{Diagnostic, Label, ParseLimits, statements};
 use crate::expression::{self, accidental_arithmetic};
 
 /// The maximum number of warnings per file: any more usually have the same cause.

@@ -7,11 +7,11 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Revision, Zxid, history, phrase};
+use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Relation, Revision, Zxid, history, phrase};
 
+use super::Target;
 use super::undone::{ADDITION_NEEDS_RETRY, Recurrence, UndoneChange};
 use super::withheld::Withheld;
-use super::{Relation, Target};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]

@@ -5,10 +5,13 @@ use treekeeper_model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin}
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::remedy::{LiftBlocker, Remedy};
-use treekeeper_model::{ClusterVersion, Phrase, Revision, ZnodePath, listed, phrase, printable};
+use treekeeper_model::{
+    BranchChoice, ClusterVersion, Phrase, Relation, Revision, TargetBranch, ZnodePath, listed, phrase,
+    printable,
+};
 
 use super::hosts::missing;
-use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
+use super::{Absence, Conflicts, Withheld};
 use crate::plan::acls::AclFault;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
 use crate::solr::{BrokenConfigset, SchemaFinding};

@@ -24,15 +24,15 @@ use treekeeper_model::history::Entry;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
-    Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, OnDrift, Overlay, Revision,
-    Text, Tree, ZnodePath, Zxid,
+    Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, OnDrift, Overlay, Relation,
+    Revision, SourceFile, Text, Tree, ZnodePath, Zxid,
 };
 use treekeeper_sources::layer::LayerLimits;
-use treekeeper_sources::treefile::{ParseLimits, SourceFile};
+use treekeeper_sources::treefile::ParseLimits;
 
 use super::stepper::{Answer, Request, Stepper};
 use super::*;
-use crate::gate::{HostRules, Policy, Relation};
+use crate::gate::{HostRules, Policy};
 use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::remedies::{Command, sentence, sentences};
 

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use treekeeper_model::{Mount, printable};
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::{Mount, SourceFile, printable};
 
 use super::documents::is_schema;
 use super::layout::{CONF, configset_of};

@@ -81,7 +81,7 @@ async fn plan(session: &Session, desired: &DesiredTree) -> f64 {
                 revision: revision.clone(),
                 repository: revision.clone(),
             },
-            Request::Relate { .. } => Answer::Relation(treekeeper_sync::gate::Relation::Forward),
+            Request::Relate { .. } => Answer::Relation(treekeeper_model::Relation::Forward),
             Request::ReadFiles { .. } => Answer::Desired {
                 names: ["a.zk".to_owned()].into(),
                 desired: Box::new(desired.clone()),

@@ -44,9 +44,8 @@ use std::sync::Arc;
 use measure::Report;
 use program::Program;
 use shape::Shape;
-use treekeeper_model::DesiredTree;
+use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::SourceFile;
 use treekeeper_testkit::launcher::ZooKeeper;
 
 /// The same trees on every machine.

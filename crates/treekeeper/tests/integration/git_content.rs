@@ -146,7 +146,7 @@ fn local_directory_is_read_with_the_same_rules_as_a_commit() {
         fs::write(directory.join(name), text).unwrap();
     }
     let limits = ReadLimits::default();
-    let names = |files: Vec<treekeeper_sources::treefile::SourceFile>| {
+    let names = |files: Vec<treekeeper_model::SourceFile>| {
         files
             .into_iter()
             .map(|file| file.name)

@@ -13,10 +13,10 @@ use std::process::Command;
 use std::sync::Arc;
 
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, SourceFile, Tree, ZnodePath};
 use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};
-use treekeeper_sources::treefile::{self, SourceFile};
+use treekeeper_sources::treefile;
 use treekeeper_sync::plan::{self, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
 
 /// Holds the work for the test that runs under valgrind: `WORK SIZE`.

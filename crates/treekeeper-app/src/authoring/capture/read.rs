@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use treekeeper_model::{Layout, SecretPaths, SharedBytes, file_path};
+use treekeeper_model::{Layout, SecretPaths, SharedBytes, SourceFile, file_path};
 use treekeeper_sources::capture::WorkingCopy;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
-use treekeeper_sources::treefile::{Diagnostic, FileValues, SourceFile};
+use treekeeper_sources::treefile::{Diagnostic, FileValues};
 
 use crate::authoring::schemas;
 use crate::authoring::validate::settings_diagnostic;

@@ -8,8 +8,10 @@ use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::controller::store::records;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, counted, listed, printable};
-use treekeeper_sync::gate::{Blocker, Relation};
+use treekeeper_model::{
+    LiveTree, NAMED_MAX, Observed, Relation, Revision, ZnodePath, counted, listed, printable,
+};
+use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
     Evaluation, Event, Failure, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending,

@@ -1,8 +1,7 @@
 //! The next steps that deploy a commit, finish its sync, or wait for its verdict.
 
-use treekeeper_model::Revision;
 use treekeeper_model::reindex::HOW_TO_REINDEX;
-use treekeeper_model::{ClusterVersion, NAMED_MAX, listed, printable};
+use treekeeper_model::{ClusterVersion, GitFailure, NAMED_MAX, Revision, listed, printable};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
 use treekeeper_sync::operation::Receipt;
@@ -16,7 +15,7 @@ use super::situation::{Situation, without_plan};
 use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, Kind, NextCommit};
-use crate::status::inputs::{GitFailure, HeldBack};
+use crate::status::inputs::HeldBack;
 
 /// Returns the step that finishes an interrupted command, if a plain sync would lack some of its options.
 pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {

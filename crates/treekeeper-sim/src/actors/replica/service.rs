@@ -14,12 +14,11 @@ use treekeeper_core::controller::{
 use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::status::GitFailure;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
-use treekeeper_model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, GitFailure, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};

@@ -24,14 +24,14 @@ pub use print::print_leaves;
 pub(super) use spring::{cipher_warning, uniform};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Affected, FileFinding, Mount, ZnodePath, check_name};
+use treekeeper_model::{Affected, FileFinding, Mount, SourceFile, ZnodePath, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
 use crate::document::too_many_marks;
+use crate::treefile::Diagnostic;
 use crate::treefile::budget::{Budget, OverBudget, path_cost};
 use crate::treefile::diagnostic::file_findings;
-use crate::treefile::{Diagnostic, SourceFile};
 
 /// The maximum number of diagnostics for one file.
 const DIAGNOSTICS_MAX: usize = 100;

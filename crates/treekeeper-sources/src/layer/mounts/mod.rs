@@ -26,11 +26,11 @@ pub use precedence::precedence_warnings;
 pub use sources::MountSources;
 pub use unmounted::{is_readme, unmounted_files, unmounted_warning};
 
-use treekeeper_model::{Layout, Mount, SharedBytes, check_name};
+use treekeeper_model::{Layout, Mount, SharedBytes, SourceFile, check_name};
 
 use super::{LayerLimits, Leaves};
 use crate::treefile::budget::{Budget, OverBudget, ZNODE_BYTES};
-use crate::treefile::{Diagnostic, Label, SourceFile};
+use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of diagnostics for one mount: more than a hundred errors do not help.
 const DIAGNOSTICS_MAX: usize = 100;

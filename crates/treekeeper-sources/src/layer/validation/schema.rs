@@ -11,13 +11,13 @@ use jsonschema::{ReferencingError, Registry, Retrieve, Uri, ValidationError, Val
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{SourceFile, printable};
 
 use super::finding::{pointer_of, printed};
 use super::references;
 use crate::document::{Document, Format};
 use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, Label, SourceFile};
+use crate::treefile::{Diagnostic, Label};
 
 /// The base URI of the repository root. It has a path, so that a reference can't climb above the root unnoticed.
 const TOP: &str = "commit:///top/";

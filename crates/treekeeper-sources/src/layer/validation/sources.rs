@@ -5,11 +5,11 @@
 use std::sync::Arc;
 
 use treekeeper_model::secrets::{MASK, has_secrets};
-use treekeeper_model::{Layout, Mount, file_path};
+use treekeeper_model::{Layout, Mount, SourceFile, file_path};
 
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};
-use crate::treefile::{self, Diagnostic, FileTree, FileValues, Label, SourceFile};
+use crate::treefile::{self, Diagnostic, FileTree, FileValues, Label};
 
 /// The files that a desired tree was made of.
 pub struct Sources<'a> {

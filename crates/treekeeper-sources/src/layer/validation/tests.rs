@@ -1,11 +1,11 @@
 //! Tests of validation rules: the documents that pass, and the diagnostics for the others.
 
 use insta::assert_snapshot;
+use treekeeper_model::SourceFile;
 use treekeeper_model::secrets::SecretNames;
 
 use super::*;
 use crate::layer::{self, DeclaredMount, MountedFile, Rules};
-use crate::treefile::SourceFile;
 
 /// Returns what a rule says about the znode `/m/NAME`; the first of `schemas` is its schema.
 fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -> Vec<Diagnostic> {

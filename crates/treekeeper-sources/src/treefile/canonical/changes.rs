@@ -121,9 +121,10 @@ mod tests {
     use std::sync::Arc;
 
     use insta::assert_snapshot;
+    use treekeeper_model::SourceFile;
 
     use super::*;
-    use crate::treefile::{ParseLimits, SourceFile, canonical};
+    use crate::treefile::{ParseLimits, canonical};
 
     fn reported(text: &str, lines_max: usize) -> String {
         let source = Arc::new(SourceFile {

@@ -361,9 +361,10 @@ impl<'a> ShownLine<'a> {
 mod tests {
     use std::sync::Arc;
 
+    use treekeeper_model::SourceFile;
     use treekeeper_model::secrets::SecretNames;
 
-    use crate::treefile::{ParseLimits, SourceFile, parse};
+    use crate::treefile::{ParseLimits, parse};
 
     /// Returns the regions of what is wrong with a file, as `line:first-behind`.
     fn regions(bytes: &[u8]) -> String {

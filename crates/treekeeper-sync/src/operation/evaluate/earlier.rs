@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::{LeftCommits, Phase};
-use treekeeper_model::{DesiredTree, Intent, OnDrift, Ownership, Revision};
+use treekeeper_model::{DesiredTree, Intent, OnDrift, Ownership, Relation, Revision};
 
 use super::{Deployment, Evaluated};
-use crate::gate::Relation;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 

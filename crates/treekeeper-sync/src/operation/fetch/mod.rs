@@ -5,14 +5,14 @@ pub mod versions;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
-use treekeeper_model::{Intent, Revision};
+use treekeeper_model::{Intent, Relation, Revision};
 
 use self::versions::Versions;
 use super::read::Reading;
 use super::read::unusable::unusable_hosts;
 use super::run::{End, Run};
 use super::{CommitChoice, Event, Failure, Fetched, KnownCommits, Mode, Outcome, Scope, SyncOptions};
-use crate::gate::{Relation, Target};
+use crate::gate::Target;
 
 /// The commit to deploy.
 pub struct Resolved {

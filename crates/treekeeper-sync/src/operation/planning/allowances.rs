@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::{AllowKind, Allowance, Allowed, Intent, ZnodePath};
+use treekeeper_model::{AllowKind, Allowance, Allowed, Intent, Relation, ZnodePath};
 
 use super::configsets::SolrCheck;
-use crate::gate::Relation;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Orphan, OrphanReason, OverBudget, Plan, Removals};

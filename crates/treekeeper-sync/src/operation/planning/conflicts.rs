@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveTree, Relation, Revision, ZnodePath};
 
-use crate::gate::{Blocker, Conflicts, Relation};
+use crate::gate::{Blocker, Conflicts};
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 

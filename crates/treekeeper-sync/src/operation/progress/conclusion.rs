@@ -4,10 +4,9 @@ use std::mem::take;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
-use treekeeper_model::{Intent, phrase};
+use treekeeper_model::{Intent, TargetBranch, phrase};
 
 use super::Progress;
-use crate::gate::TargetBranch;
 use crate::operation::fetch::versions::Versions;
 use crate::operation::run::End;
 use crate::operation::types::denial;

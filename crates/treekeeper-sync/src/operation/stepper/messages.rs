@@ -6,12 +6,14 @@ use std::time::Duration;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_model::{
+    DesiredTree, LiveTree, Observed, Relation, Revision, SourceFile, TargetBranch, ZnodePath,
+};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::layer::validation::ValidationSummary;
-use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sources::treefile::Diagnostic;
 
-use crate::gate::{Blocker, Relation, TargetBranch};
+use crate::gate::Blocker;
 use crate::operation::{
     Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, Failure, KnownCommits, LockAnswer,
     Receipt, Scope, ServerCheckAnswer, Store, Survey,

@@ -15,17 +15,16 @@ use futures_util::future::LocalBoxFuture;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_model::{LiveTree, Observed, Relation, Revision, SourceFile, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::SourceFile;
 
 use super::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Fetched, FilesRequest, KnownCommits, LockAnswer, Operation, Pending, Receipt, Scope, ServerCheckAnswer,
     Shell, Store, Survey, Timestamp, ValidFiles,
 };
-use crate::gate::{Blocker, Relation};
+use crate::gate::Blocker;
 use crate::plan::acls::FoundAcl;
 use crate::plan::{DiffCache, Plan};
 use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};

@@ -8,11 +8,10 @@ use treekeeper_model::acl::Identity;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::remedy::{Fix, Inspect, Remedy, Retry};
-use treekeeper_model::{DesiredTree, LiveTree, Mount, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveTree, Mount, Revision, TargetBranch, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::treefile::Diagnostic;
 
-use crate::gate::TargetBranch;
 use crate::operation::LockHeld;
 
 /// The commit that a fetch has resolved.

@@ -11,12 +11,12 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Mount, Revision, RootScope, ZnodePath, Zxid, printable,
+    AllowKind, Allowed, ClusterVersion, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid, printable,
 };
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
-use crate::gate::{Blocker, TargetBranch};
+use crate::gate::Blocker;
 use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use treekeeper_sources::treefile::SourceFile;
+use treekeeper_model::SourceFile;
 
 use crate::support::documents::{blocks, documents};
 use crate::support::fixture::digest;

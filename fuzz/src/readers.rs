@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
+use treekeeper_core::promotion::Ledger;
 use treekeeper_model::backup::{PartName, read_index};
+use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::{Layout, Mount, Observed, SourceFile};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sources::layer::{LayerLimits, leaves};

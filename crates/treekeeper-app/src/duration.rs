@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo};
-use treekeeper_model::quoted;
+use treekeeper_model::{Problem, quoted};
 use treekeeper_sync::action::PauseEnd;
-
-use super::problem::Problem;
 
 /// The longest duration accepted: anything longer is a typing error.
 const YEAR: Duration = Duration::from_secs(31_536_000);

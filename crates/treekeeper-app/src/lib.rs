@@ -24,7 +24,6 @@ pub mod http;
 pub mod inspect;
 pub mod operate;
 pub mod plaintext;
-pub mod problem;
 pub mod process;
 pub mod program;
 pub mod progress;
@@ -39,5 +38,3 @@ pub mod solr;
 pub mod system;
 mod worker;
 pub mod zk;
-
-pub use problem::{Kind, Problem};

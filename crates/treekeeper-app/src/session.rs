@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::CANCEL_GRACE;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Problem};
 
-use super::problem::Problem;
 use crate::zk::{Session, SessionOptions};
 
 /// The maximum number of concurrent sessions. A server accepts 60 from one address by default.

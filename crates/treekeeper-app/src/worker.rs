@@ -1,6 +1,6 @@
 //! Blocking reads of the repository from asynchronous code.
 
-use treekeeper_core::problem::Problem;
+use treekeeper_model::Problem;
 
 /// Runs blocking work, such as git, on another thread.
 pub(super) async fn blocking<T: Send + 'static>(

@@ -14,7 +14,6 @@ pub mod explain;
 pub mod notification;
 pub mod observation;
 pub mod outcome;
-pub mod problem;
 pub mod promotion;
 pub mod report;
 pub mod status;

@@ -1,8 +1,6 @@
 //! Parses znode paths that a user typed.
 
-use treekeeper_model::{ZnodePath, quoted};
-
-use crate::problem::Problem;
+use treekeeper_model::{Problem, ZnodePath, quoted};
 
 /// Parses a path that a user typed. Repeated and trailing slashes are dropped, as zc.zk's client does.
 ///

@@ -5,6 +5,7 @@
 
 pub mod code;
 mod commit;
+mod errors;
 mod options;
 mod records;
 pub mod remedy;
@@ -22,6 +23,8 @@ pub use commit::desired::{
 pub use commit::file_finding::{Affected, FileFinding, Fingerprint};
 pub use commit::source_file::SourceFile;
 pub use commit::tree_digest::TreeDigest;
+pub use errors::failure::{Failure, FailureKind};
+pub use errors::problem::{self, Problem};
 pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::Intent;
 pub use options::layers::Layers;

@@ -279,6 +279,8 @@ pub enum Fix {
     ChooseHostsPath,
     /// This release cannot read the state.
     RepairState,
+    /// This release cannot read an owed step.
+    ReadOwedStep,
     /// The state has an invalid glob.
     CorrectProtectedGlob,
     /// No repository is configured.

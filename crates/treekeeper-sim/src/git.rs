@@ -5,11 +5,11 @@ use std::sync::Arc;
 use treekeeper_model::acl::{ALL, READ};
 use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, Relation, Revision, SourceFile};
+use treekeeper_model::{DesiredTree, Failure, Relation, Revision, SourceFile};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::exchange::Expected;
+use treekeeper_sync::operation::KnownCommits;
 use treekeeper_sync::operation::stepper::Answer;
-use treekeeper_sync::operation::{Failure, KnownCommits};
 
 use crate::commit::{Commit, READER};
 use crate::repository::{Ancestry, Mirror, Repository};

@@ -9,15 +9,17 @@ mod decide;
 
 use std::time::Duration;
 
+use decide::Decision;
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
-use treekeeper_model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
+use treekeeper_model::{
+    ClusterVersion, Failure, Observed, RecordFault, Revision, Value, ZnodePath, printable,
+};
 
 use crate::action::Reviewed;
-use crate::operation::{Depth, Failure, Op, OpFault, PREVIEW_OUTDATED};
-use decide::Decision;
+use crate::operation::{Depth, Op, OpFault, PREVIEW_OUTDATED};
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
 pub const TRIES_MAX: usize = 5;

@@ -15,7 +15,7 @@ mod schedule;
 
 use std::time::Duration;
 
-pub use heals::{HEALS_PATH, HealDecision, HealScope, Heals, StoredHeals};
+pub use heals::{HealDecision, HealScope, Heals, StoredHeals};
 pub use pace::Moment;
 use pace::{DueTime, Jitter, RateLimiter, WebhookCoalescer};
 pub use schedule::{Drift, Holds, Role, Schedule, Syncing};

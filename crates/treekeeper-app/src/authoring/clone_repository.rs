@@ -11,7 +11,9 @@ use treekeeper_core::observation::DaemonPresence;
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::code::Code;
 use treekeeper_model::safeguards::SafeguardRecord;
-use treekeeper_model::{CommandLine, NAMED_MAX, Observed, Overlay, Phrase, Revision, listed, printable};
+use treekeeper_model::{
+    CommandLine, NAMED_MAX, Observed, Overlay, Phrase, Problem, Revision, listed, printable,
+};
 use treekeeper_sync::operation::Depth;
 
 use super::worktree::{self, DeployedFiles};
@@ -19,7 +21,6 @@ use crate::actor::machine;
 use crate::config::{Overrides, StandIn};
 use crate::engine;
 use crate::git::{self, CloneRemote, UserClone};
-use crate::problem::Problem;
 use crate::session::{on_session, with_short_connect_timeout};
 use crate::settings::Settings;
 use crate::zk;

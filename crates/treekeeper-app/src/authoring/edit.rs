@@ -10,7 +10,7 @@ use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::{MASK, SecretNames, looks_secret};
 use treekeeper_model::{
-    Overlay, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
+    Overlay, Problem, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
 };
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
@@ -21,7 +21,6 @@ use treekeeper_sync::plan::Trim;
 use crate::deploy::syncer::Syncer;
 use crate::engine::Job;
 use crate::inspect::{link_problem, resolve};
-use crate::problem::Problem;
 use crate::zk::{self, Session};
 
 /// Returns the path to import to.

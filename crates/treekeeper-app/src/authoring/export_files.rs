@@ -8,14 +8,15 @@ use std::path::{Component, Path, PathBuf};
 use treekeeper_core::adoption::{Additions, NEW_SETTINGS, mount_section};
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Layout, Mount, NAMED_MAX, SharedBytes, ZnodePath, file_path, listed, printable};
+use treekeeper_model::{
+    Layout, Mount, NAMED_MAX, Problem, SharedBytes, ZnodePath, file_path, listed, printable,
+};
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
 use super::worktree::configured_layers;
 use crate::files::file_error::FileError;
 use crate::git::{SETTINGS_FILE, is_layer_file, top_of_clone};
-use crate::problem::Problem;
 
 /// Writes the files into a new or empty directory. A subtree of one znode becomes one file.
 ///

@@ -10,15 +10,14 @@ use std::sync::Arc;
 use tempfile::NamedTempFile;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
-use treekeeper_model::SourceFile;
 use treekeeper_model::secrets::SecretNames;
+use treekeeper_model::{Problem, SourceFile};
 use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits};
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::directory_of;
 use crate::files::source_file::source_file;
 use crate::git::{self, GitError, ReadLimits};
-use crate::problem::Problem;
 
 /// A file and the result of its format check.
 pub struct CheckedFile {

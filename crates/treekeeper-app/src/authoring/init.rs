@@ -15,7 +15,7 @@ use treekeeper_core::adoption::{
     ATTRIBUTES, AdoptedSubtree, Destination, DirectoryContents, FormatRule, NEW_SETTINGS, Repository, System,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::{SharedBytes, ZnodePath, printable};
+use treekeeper_model::{Problem, SharedBytes, ZnodePath, printable};
 use treekeeper_sync::solr::layout::CONFIG_FILE;
 
 use super::new_files::NewFiles;
@@ -25,7 +25,6 @@ use crate::files::file_error::FileError;
 use crate::git::{
     self, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
 };
-use crate::problem::Problem;
 use crate::progress::{Amount, Progress};
 
 /// Returns a small subtree to start with.

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::report::base::{BaseReport, ReviewedCommits};
-use treekeeper_model::{Revision, printable, quoted};
+use treekeeper_model::{Problem, Revision, printable, quoted};
 use treekeeper_sync::operation::KnownCommits;
 
 use super::worktree::{Worktree, candidates};
 use crate::git::{self, Snapshot, WorktreeError, local_commits};
-use crate::problem::Problem;
 use crate::settings::Settings;
 
 const UNSHALLOW: &str = "fetch the base with `git fetch --unshallow origin \

@@ -8,7 +8,7 @@ use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, SourceFile, printable};
+use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
@@ -21,7 +21,6 @@ use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
 use crate::files::file_error::FileError;
 use crate::files::first_mounts;
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
-use crate::problem::Problem;
 
 /// Tree files, each named by the path that the user knows it by.
 pub struct TreeFiles {

@@ -5,14 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sources::treefile::named_files;
 
 use crate::engine;
 use crate::files::file_error::FileError;
 use crate::files::first_mounts;
 use crate::git::{self, SETTINGS_FILE, Snapshot};
-use crate::problem::Problem;
 use crate::settings::Settings;
 
 /// A snapshot of the files in a directory.

@@ -1,14 +1,13 @@
 //! Builds the configuration of one cluster by laying its `[clusters.NAME]` section over the shared keys.
 
 use toml::{Table, Value};
-use treekeeper_model::{listed, printable, quoted};
+use treekeeper_model::{Problem, listed, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 
 use super::catalogue::sections;
 use super::keys::Config;
 use super::overrides::Overrides;
 use super::{Layer, environment, fault, files};
-use crate::problem::Problem;
 
 /// One process has a thread and a session for each cluster.
 const CLUSTERS_MAX: usize = 500;

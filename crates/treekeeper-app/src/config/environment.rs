@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 
 use toml::{Table, Value};
+use treekeeper_model::Problem;
 
 use super::catalogue::{KeyEntry, PREFIX, key_of, keys};
 use super::keys::Config;
 use super::{Layer, Source, fault};
-use crate::problem::Problem;
 
 /// zc.zkdeployment's variable for the connection string. Our own variable takes precedence.
 const ZOOKEEPER_OF_THE_ORIGINAL: &str = "ZC_ZK_CONNECTION_STRING";

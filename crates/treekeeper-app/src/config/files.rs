@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
 use treekeeper_model::remedy::Fix;
+use treekeeper_model::{Problem, printable};
 
 use super::catalogue::keys;
 use super::keys::{Config, SecretPlace};
@@ -13,7 +13,6 @@ use super::secret_mode::{warn_of_readers, warn_once};
 use super::{Layer, Source, environment, fault};
 use crate::files::file_error::FileError;
 use crate::files::text_file::read_clean;
-use crate::problem::Problem;
 
 /// The hint for an invalid `tls` in `[auth]`.
 const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities; `tls = { ca = \"FILE\" }` \

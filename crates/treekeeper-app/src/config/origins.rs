@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use treekeeper_model::Problem;
 use treekeeper_model::secrets::{MASK, masked_text};
 
 use super::catalogue::{KeyEntry, keys, sections};
@@ -15,7 +16,6 @@ use super::clusters::Sources;
 use super::overrides::Overrides;
 use super::{Layer, Source, environment, files};
 use crate::git::GitUrl;
-use crate::problem::Problem;
 
 /// The complete configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

@@ -5,13 +5,12 @@
 use std::time::Duration;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::operation::Hook;
 
 use crate::config::HookKeys;
 use crate::duration::duration;
 use crate::engine;
-use crate::problem::Problem;
 
 /// How long a command may take unless the configuration says otherwise.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
-use treekeeper_model::{printable, utc};
+use treekeeper_model::{Problem, printable, utc};
 use treekeeper_sync::operation::{Receipt, Timestamp};
 use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_sync::remedies;
@@ -15,7 +15,6 @@ use super::syncer::Syncer;
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
 use crate::files::text_file::{clean_text, read_at_most, too_large};
-use crate::problem::Problem;
 
 /// A larger file is not the plan of a tree within the limits.
 const BYTES_MAX: usize = 1 << 30;

@@ -12,8 +12,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{
-    AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, Reason, RuleSource, Share, ZnodePath,
-    printable,
+    AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, Problem, Reason, RuleSource, Share,
+    ZnodePath, printable,
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::Reviewed;
@@ -27,7 +27,6 @@ use super::hooks;
 use crate::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use crate::engine;
 use crate::operate::hosts::host_rules;
-use crate::problem::Problem;
 use crate::zk::{self, SessionOptions};
 
 /// The rules for every sync and edit of this process.

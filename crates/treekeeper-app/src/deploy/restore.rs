@@ -2,22 +2,12 @@
 
 use treekeeper_model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_model::code::Code;
-use treekeeper_model::{Ownership, ZnodePath, phrase, printable};
+use treekeeper_model::{Ownership, Problem, ZnodePath, phrase, printable};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
 use crate::engine::Job;
-use crate::problem::Problem;
 use crate::zk::{self, BackupFault, Session};
-
-impl From<BackupFault> for Problem {
-    fn from(fault: BackupFault) -> Problem {
-        match fault {
-            BackupFault::Zk(error) => error.into(),
-            BackupFault::Damaged(_) => Problem::error(fault.to_string()).with_code(Code::NO_WAY_BACK),
-        }
-    }
-}
 
 /// Whether a restore writes the znodes or only plans that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

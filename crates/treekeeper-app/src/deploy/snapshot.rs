@@ -9,7 +9,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{RESERVED_ROOTS, Redaction, ZnodePath, printable, utc};
+use treekeeper_model::{Problem, RESERVED_ROOTS, Redaction, ZnodePath, printable, utc};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 use treekeeper_sync::snapshot::Snapshot;
 
@@ -17,7 +17,6 @@ use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
 use crate::files::text_file::{read_at_most, too_large};
 use crate::inspect::trees::TreeReader;
-use crate::problem::Problem;
 use crate::zk::{self, Session, ZkError};
 
 /// A larger file is not the snapshot of a tree within the limits.

@@ -19,13 +19,12 @@ use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH}
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{DesiredTree, ZnodePath, counted, printable};
+use treekeeper_model::{DesiredTree, Problem, ZnodePath, counted, printable};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};
 use treekeeper_sync::remedies::{Command, sentence, sentences};
 
 use self::verdict::Product;
-use super::problem::Problem;
 use super::repository::Repository;
 use crate::git;
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};

@@ -8,13 +8,13 @@ use futures_util::FutureExt;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{LiveTree, Observed, Relation, Revision, ZnodePath, phrase};
+use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath, phrase};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
-    Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer,
-    Shell, Store, Survey, Timestamp,
+    Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer, Shell,
+    Store, Survey, Timestamp,
 };
 use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_sync::plan::{Change, Plan};

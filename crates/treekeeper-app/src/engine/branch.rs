@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Mirrored;
 use treekeeper_core::promotion::{Branch, Divergence};
-use treekeeper_model::Revision;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Revision};
 
 use super::RepositorySource;
-use super::git_failure::failure;
 use super::git_thread::GitThread;
+use crate::git::failure;
 
 /// The number of commits that are listed. Unlisted commits count as older than all listed ones, and cannot be promoted.
 const COMMITS_MAX: usize = 5_000;

@@ -6,18 +6,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_model::{DesiredTree, Revision, SourceFile};
+use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
 use treekeeper_sources::layer::{self, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
 use treekeeper_sources::treefile::Diagnostic;
-use treekeeper_sync::operation::{Evaluation, Failure, ValidFiles};
+use treekeeper_sync::operation::{Evaluation, ValidFiles};
 
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
-use super::git_failure::failure;
 use super::mounts::mounted;
 use super::settings::{RepositorySettings, settings_of};
-use crate::git::{CommitFiles, Entry, Mirror, ReadLimits, TreeFiles, is_settings_file};
+use crate::git::{CommitFiles, Entry, Mirror, ReadLimits, TreeFiles, failure, is_settings_file};
 
 /// The desired tree and the settings of a valid commit.
 pub(super) struct CommitTree {

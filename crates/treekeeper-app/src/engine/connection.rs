@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError};
-use treekeeper_core::problem::Problem;
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Problem, Tree, ZnodePath, Zxid};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::{DiffCache, TreeDigest};

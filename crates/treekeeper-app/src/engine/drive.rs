@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::{ClusterVersion, DesiredTree, LiveTree, Revision};
+use treekeeper_model::{ClusterVersion, DesiredTree, Failure, FailureKind, LiveTree, Revision};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Depth, Evaluation, Event, Failure, FailureKind, Fetched, KnownCommits,
-    LockAnswer, Mode, Outcome, Receipt, Restricted, Scope, Timestamp,
+    CommitAnswer, Commitment, Depth, Evaluation, Event, Fetched, KnownCommits, LockAnswer, Mode, Outcome,
+    Receipt, Restricted, Scope, Timestamp,
 };
 
 use super::after_operation::{check_backup_access, note_missed, restricted};

@@ -1,7 +1,6 @@
 //! The files that a pull request edits and that may be Solr schemas, whether or not a mount covers them.
 
-use treekeeper_model::{Revision, SourceFile};
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Revision, SourceFile};
 
 use super::RepositorySource;
 use crate::git::{EntryChange, ReadLimits};

@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::file_path::{below, spelled};
-use treekeeper_model::{Layout, Mount, Revision, SourceFile};
+use treekeeper_model::{Failure, Layout, Mount, Revision, SourceFile};
 use treekeeper_sources::layer::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
 use treekeeper_sources::treefile::{directory_of, named_files};
-use treekeeper_sync::operation::Failure;
 
 use super::RepositorySource;
-use super::git_failure::failure;
-use crate::git::{Changed, CommitFiles, Entry, EntryChange, FileSource, is_layer_file, is_tree_file};
+use crate::git::{
+    Changed, CommitFiles, Entry, EntryChange, FileSource, failure, is_layer_file, is_tree_file,
+};
 
 /// The most changed files whose keys are compared with those of later layers. Further ones count as deployed.
 const COMPARED_MAX: usize = 500;

@@ -5,7 +5,7 @@ use std::thread::{self, JoinHandle};
 
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::Failure;
 
 use super::RepositorySource;
 use crate::git::Halt;

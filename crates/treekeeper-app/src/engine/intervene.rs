@@ -1,7 +1,8 @@
 //! Drives an intervention: stop, resume, pause, unpin.
 
+use treekeeper_model::Failure;
 use treekeeper_sync::intervention::{Answer, Command, Ending, Intervention, Request};
-use treekeeper_sync::operation::{Depth, Failure, Timestamp};
+use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::Connection;
 use crate::zk::{self, Session, ZkError};

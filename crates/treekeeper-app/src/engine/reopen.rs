@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use treekeeper_model::Failure;
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_sync::operation::{Depth, Failure};
+use treekeeper_sync::operation::Depth;
 
 use super::connection::Connection;
 use super::live::LiveTreeSource;

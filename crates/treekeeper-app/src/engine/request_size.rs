@@ -1,9 +1,10 @@
 //! Finds out whether the servers drop a plan's requests, which is how they refuse those above `jute.maxbuffer`.
 
+use treekeeper_model::Failure;
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::code::Code;
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::operation::{Failure, Receipt};
+use treekeeper_sync::operation::Receipt;
 
 use crate::zk::{self, PROBE_OVERHEAD_BYTES, Session};
 

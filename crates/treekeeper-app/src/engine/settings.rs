@@ -13,13 +13,12 @@ use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_model::{
-    Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, SourceFile,
-    phrase, printable, quoted,
+    Allowance, Failure, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share,
+    SourceFile, phrase, printable, quoted,
 };
 use treekeeper_sources::layer::validation::Rule;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_sources::treefile::Diagnostic;
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::solr::DeclaredCollection;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};

@@ -5,21 +5,23 @@ use std::sync::Arc;
 
 use treekeeper_core::controller::Mirrored;
 use treekeeper_model::file_path::spelled;
-use treekeeper_model::{DesiredTree, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath};
+use treekeeper_model::{
+    DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
+};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
 use treekeeper_sources::treefile::{Diagnostic, named_files};
-use treekeeper_sync::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
+use treekeeper_sync::operation::{Evaluation, Fetched, KnownCommits, ValidFiles};
 
 use super::commit_cache::{CachedCommit, CommitCache};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::decrypt::Decrypters;
 use super::early_fetch::EarlyFetch;
 use super::file_values::with_file_values;
-use super::git_failure::failure;
 use super::mounts::{MountedTree, content, list_mounts, mounted};
 use super::settings::RepositorySettings;
 use crate::git::{
     BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
+    failure,
 };
 use crate::progress::Progress;
 

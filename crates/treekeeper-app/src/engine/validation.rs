@@ -9,10 +9,9 @@ use treekeeper_sources::layer::DeclaredMount;
 use treekeeper_sources::layer::validation::{Checks, Sources};
 
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
-use super::git_failure::failure;
 use super::mounts::read_data;
 use super::settings::RepositorySettings;
-use crate::git::{CommitFiles, FileSource, GitError};
+use crate::git::{CommitFiles, FileSource, GitError, failure};
 
 /// The size limit of one file of a schema.
 const SCHEMA_BYTES_MAX: u64 = 4 << 20;

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use treekeeper_model::file_path::below;
-use treekeeper_model::{NAMED_DETAILED_MAX, Revision, listed, printable};
+use treekeeper_model::{Failure, NAMED_DETAILED_MAX, Revision, listed, printable};
 use treekeeper_sources::layer::{MountSources, Rules, is_readme, unmounted_files};
-use treekeeper_sync::operation::{Failure, Outcome, Receipt};
+use treekeeper_sync::operation::{Outcome, Receipt};
 
 use super::RepositorySource;
 use super::file_effects::{ChangedFile, ClusterFiles, Effect};

@@ -3,9 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::printable;
-
-use crate::problem::Problem;
+use treekeeper_model::{Problem, printable};
 
 /// Why a file could not be read or written.
 #[derive(Debug, thiserror::Error)]

@@ -4,10 +4,9 @@ use std::path::Path;
 
 use treekeeper_core::adoption::first_mounts;
 use treekeeper_model::remedy::Remedy;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Problem};
 
 use crate::git::{self, Committed, SETTINGS_FILE};
-use crate::problem::Problem;
 
 /// Replaces the hint of a failure by a repository file for `files`, if they have configsets or Spring files.
 pub fn suggest(failure: &mut Failure, files: &[String]) {

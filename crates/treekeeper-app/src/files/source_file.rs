@@ -5,13 +5,12 @@ use std::io::Read;
 use std::iter;
 use std::path::Path;
 
-use treekeeper_model::SourceFile;
+use treekeeper_model::{Problem, SourceFile};
 use treekeeper_sources::layer::Rules;
 
 use super::file_error::FileError;
 use crate::engine::with_file_values;
 use crate::git::{DirectoryFiles, GitError, ReadLimits, escape};
-use crate::problem::Problem;
 
 /// The file name that is shown for standard input.
 const STANDARD_INPUT: &str = "<stdin>";

@@ -5,10 +5,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::secrets::Neighbors;
-use treekeeper_model::{LiveNode, LiveTree, Ownership, Properties, ZnodePath, decode};
+use treekeeper_model::{LiveNode, LiveTree, Ownership, Problem, Properties, ZnodePath, decode};
 use treekeeper_sync::operation::{Depth, Scope};
 
-use crate::problem::Problem;
 use crate::zk::{self, Session, ZkError};
 
 /// A live znode, with the cluster's state and deployment history.

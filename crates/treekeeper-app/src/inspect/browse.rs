@@ -6,14 +6,13 @@ use treekeeper_core::report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::Neighbors;
-use treekeeper_model::{LiveTree, Ownership, ZnodePath};
+use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
 use treekeeper_sync::operation::{Depth, Scope};
 use treekeeper_sync::plan::text_view::NumberedLine;
 use treekeeper_sync::solr::SolrCloud;
 
 use super::shown_data::Masks;
 use super::trees::TreeReader;
-use crate::problem::Problem;
 use crate::solr::read_collections;
 use crate::zk::{self, Children, Session, ZkError};
 

@@ -10,12 +10,11 @@ use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{DesiredTree, RecordFault, Revision, SecretPaths};
+use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 use treekeeper_sync::plan::{Change, Plan, between};
 
-use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::zk::{self, Session, ZkError};
 

@@ -7,13 +7,12 @@ use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_core::status::ReindexReport;
 use treekeeper_core::status::drift::Compared;
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 use treekeeper_sync::solr::{DeclaredCollection, SolrCloud};
 
 use super::browse;
-use crate::Problem;
 use crate::repository::Repository;
 use crate::zk::{self, Session};
 

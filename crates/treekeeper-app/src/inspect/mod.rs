@@ -25,14 +25,13 @@ use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
-use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_sources::layer::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
 };
 use treekeeper_sync::operation::Scope;
 
-use super::problem::Problem;
 use crate::zk::{self, ReadMethod, SeenAcls, Session, SessionOptions, ZkError};
 
 /// A live subtree.

@@ -2,14 +2,13 @@
 //! confirm a guess.
 
 use treekeeper_core::report::znode::{Hit, HitLine, SearchReport};
-use treekeeper_model::{decode, printable};
+use treekeeper_model::{Problem, decode, printable};
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines_among};
 
 use super::browse::readable_cluster;
 use super::shown_data::{Masks, ShownData};
 use super::trees::TreeReader;
-use crate::problem::Problem;
 use crate::zk::{self, Session};
 
 /// The maximum number of search results, and of the lines of each.

@@ -3,7 +3,7 @@
 use treekeeper_model::backup::is_backup;
 use treekeeper_model::secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_model::{
-    DesiredTree, LiveTree, NodeData, Revision, SecretPaths, ZnodePath, decode, printable,
+    DesiredTree, LiveTree, NodeData, Problem, Revision, SecretPaths, ZnodePath, decode, printable,
 };
 use treekeeper_sync::plan::display::property_text;
 use treekeeper_sync::plan::json::write_data;
@@ -11,7 +11,6 @@ use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};
 use treekeeper_sync::plan::{DisplayOptions, Secrets};
 
 use super::trees::TreeReader;
-use crate::problem::Problem;
 use crate::zk::{self, Session};
 
 /// Everything besides the live tree that decides whether a value is secret.

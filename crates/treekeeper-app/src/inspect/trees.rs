@@ -8,14 +8,13 @@ use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 use treekeeper_sync::plan::TreeDigest;
 
 use crate::engine::{self, ChangedFile, ClusterFiles};
-use crate::problem::Problem;
 use crate::progress::Progress;
 use crate::repository::Repository;
 use crate::worker::blocking;

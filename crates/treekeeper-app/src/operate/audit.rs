@@ -6,8 +6,8 @@ pub use treekeeper_core::controller::store::audit::{
     action, log, record, record_or_warn, record_unless_foreign,
 };
 use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_model::Problem;
 
-use crate::problem::Problem;
 use crate::runtime::Tokio;
 use crate::zk::{Session, SessionOptions};
 

@@ -7,12 +7,11 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::{ActionState, Conclusion};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{ClusterVersion, ZnodePath, counted, printable};
+use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
 use treekeeper_sync::operation::Depth;
 use treekeeper_sync::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 
 use super::audit;
-use crate::Problem;
 use crate::inspect::inventory::Inventory;
 use crate::progress::{Amount, Progress};
 use crate::solr::{LiveConfigsets, Solr};

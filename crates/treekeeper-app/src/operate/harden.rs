@@ -9,12 +9,11 @@ use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::code::Code;
 use treekeeper_model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
 use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
-use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_DETAILED_MAX, Problem, ZnodePath, listed, printable};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::audit;
-use crate::problem::Problem;
 use crate::zk::{self, OwnZnode, Session, SessionOptions, ZkError};
 
 /// Several passes are needed, because a process that read a parent's ACL just before a pass creates one more znode with

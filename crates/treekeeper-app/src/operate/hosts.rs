@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_model::cluster::{Drained, RosterEntry};
 use treekeeper_model::code::Code;
-use treekeeper_model::{PathError, Revision, check_name, printable, quoted, utc};
+use treekeeper_model::{PathError, Problem, Revision, check_name, printable, quoted, utc};
 use treekeeper_sync::action::DrainBody;
 use treekeeper_sync::exchange::{
     RosterUpdate, forget_host, free_role_of, free_slots_of, leave_rollout, remember_host,
@@ -15,7 +15,6 @@ use treekeeper_sync::operation::{Depth, Timestamp};
 
 use crate::config::{GateKey, HostsKeys};
 use crate::duration::duration;
-use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::zk::{self, Session};
 

@@ -13,13 +13,12 @@ use treekeeper_model::cluster::{ClusterReading, FailedDeploy, LockStyle};
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::{Inspect, Retry};
-use treekeeper_model::{Observed, Revision, quoted};
+use treekeeper_model::{Failure, Observed, Problem, Revision, quoted};
 use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::intervention::{Command, Ending, Intervention, Refusal};
-use treekeeper_sync::operation::{Depth, Failure, KnownCommits, Timestamp};
+use treekeeper_sync::operation::{Depth, KnownCommits, Timestamp};
 
 use crate::engine::{self, Connection};
-use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::zk;
 

@@ -4,10 +4,9 @@ use treekeeper_core::report::lock::{Addresses, BreakReport, LockReport, role};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::code::Code;
 use treekeeper_model::lock_queue::{Contender, Queue};
-use treekeeper_model::printable;
 use treekeeper_model::remedy::CandidateRemedy;
+use treekeeper_model::{Problem, printable};
 
-use crate::problem::Problem;
 use crate::zk::{self, CandidateRemoval, Session, SessionOptions};
 
 /// Returns all candidates in the queues of both locks, from the point of view of a client that takes `lock`.

@@ -1,13 +1,11 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
 pub use treekeeper_core::controller::store::pauses::update;
-use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
-use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, listed, utc};
+use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, Problem, counted, listed, utc};
 use treekeeper_sync::operation::Timestamp;
 
-use crate::problem::Problem;
 use crate::zk::Session;
 
 /// Adds a pause, which replaces its author's earlier pause with the same scope, and returns the message for the user.

@@ -1,9 +1,9 @@
 //! Retires the daemon of a cluster, so that the status stops reporting it as down.
 
+use treekeeper_model::Problem;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::reconciler::election::LEADER_PATH;
 
-use crate::Problem;
 use crate::zk::Session;
 
 /// Deletes the znode of the election, and returns whether it existed. The next daemon creates it again.

@@ -7,9 +7,8 @@ use treekeeper_core::status::reading::AheadReport;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Problem, ZnodePath, printable};
 
-use crate::problem::Problem;
 use crate::repository::Repository;
 
 /// Returns how far the branch is ahead of the deployed commit, according to the last known tip of the remote.

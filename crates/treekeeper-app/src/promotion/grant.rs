@@ -9,12 +9,12 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
-use treekeeper_model::{NAMED_MAX, Reason, Revision, counted, listed, phrase, quoted};
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, NAMED_MAX, Problem, Reason, Revision, counted, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::operation::Timestamp;
 
 use crate::operate::{audit, ledger};
-use crate::problem::{Kind, Problem};
 use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::zk::{Session, SessionOptions};
 

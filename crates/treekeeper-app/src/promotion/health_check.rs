@@ -10,14 +10,13 @@ use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Stage, WatchRules};
 use treekeeper_core::report::findings::Finding;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Revision, quoted};
+use treekeeper_model::{Problem, Revision, quoted};
 
 use crate::config::Config;
 use crate::deploy::hooks::HookEnvironment;
 use crate::duration::duration;
 use crate::http::{Address, Authorities, Call, Client};
 use crate::plaintext;
-use crate::problem::Problem;
 use crate::program::{self, Output, Program, ProgramError};
 use crate::solr::Solr;
 

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
-use treekeeper_model::Revision;
+use treekeeper_model::{Problem, Revision};
 
 use crate::engine::{ChangedFile, ClusterFiles, Effect, changes_to};
 use crate::inspect::trees::TreeReader;
-use crate::problem::Problem;
 
 /// Returns the warning for an approval or a promotion, if it needs one; safe to print. `reader_of` returns the reader
 /// of a cluster by its name.

@@ -14,11 +14,10 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up, summary};
 use treekeeper_model::code::Code;
-use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision};
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
 
 use crate::engine::Connection;
-use crate::problem::{Kind, Problem};
 use crate::runtime::Tokio;
 
 /// How often the cluster or the daemon is read.

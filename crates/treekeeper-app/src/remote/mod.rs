@@ -16,14 +16,13 @@ use serde_json::Value;
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::code::Code;
-use treekeeper_model::{phrase, printable, quoted};
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, Problem, phrase, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 use treekeeper_sync::access::{ROLE_HEADER, Role};
 use treekeeper_sync::action::ActionRequest;
-use treekeeper_sync::operation::Failure;
 
 use super::config::read_text;
-use super::problem::{Kind, Problem};
 use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};
 
 /// The timeout of one request. A daemon responds within 5 s.

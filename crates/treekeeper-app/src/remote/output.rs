@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 use treekeeper_core::report::hint::{Invocation, Scope};
+use treekeeper_model::Problem;
 
 use super::DaemonClient;
-use crate::problem::Problem;
 use crate::service::{Printed, Query, View};
 
 impl DaemonClient {

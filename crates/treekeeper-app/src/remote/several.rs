@@ -3,12 +3,12 @@
 use hyper::Method;
 use serde::Deserialize;
 use treekeeper_core::report::fleet_action::FleetActionReport;
+use treekeeper_model::Problem;
 use treekeeper_sync::access::is_fleet_name;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
 use super::DaemonClient;
-use crate::problem::Problem;
 
 impl DaemonClient {
     /// Submits an action on the clusters of a stage, or on all; with `waits`, it waits for those that were queued.

@@ -5,10 +5,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use treekeeper_model::Problem;
 use treekeeper_model::remedy::Fix;
 
 use super::memory::copy_records;
-use crate::problem::Problem;
 
 /// The home of the packages' user, which is also the state directory of their units.
 const SERVICE_HOME: &str = "var/lib/treekeeper";

@@ -15,13 +15,14 @@ use treekeeper_core::report::{Line, interventions, summary};
 use treekeeper_core::status::next;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
-use treekeeper_model::{Intent, Reason};
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, Intent, Problem, Reason};
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
     SyncBody,
 };
 use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
-use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::saved::SavedPlan;
 use treekeeper_sync::remedies::Command;
 
@@ -31,7 +32,6 @@ use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
 use crate::engine::{self, Connection, Updates};
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
-use crate::problem::{Kind, Problem};
 use crate::runtime::Tokio;
 
 /// The longest that an action may keep a daemon waiting for the lock.

@@ -14,6 +14,7 @@ use treekeeper_core::report::history::{Commits, HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_core::report::lock::LockReport;
 use treekeeper_core::report::masked_plan::{MaskedPlan, MessageOptions};
+use treekeeper_core::report::problem::problem_reply;
 use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::MonitorReport;
@@ -21,14 +22,13 @@ use treekeeper_core::report::znode::{LevelReport, SearchReport};
 use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{ZnodePath, printable_json};
+use treekeeper_model::{Problem, ZnodePath, printable_json};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::plan::Style;
 use treekeeper_sync::solr::SolrCloud;
 
 use crate::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use crate::inspect::places::SourceLines;
-use crate::problem::Problem;
 
 /// The answer to a query. Every way to render it masks secrets.
 #[derive(Debug)]
@@ -278,7 +278,7 @@ impl Answer {
             Answer::Status(answer) => {
                 let mut reply = answer.status.reply(reader);
                 if let Some(problem) = &answer.problem {
-                    let error = problem.reply_for(reader);
+                    let error = problem_reply(problem, reader);
                     reply.outcome = error.outcome;
                     reply.codes = error.codes;
                     reply.body.error = Some(error.body);
@@ -322,7 +322,7 @@ impl Printed {
     pub fn of_problem(problem: &Problem, view: View, reader: &Invocation) -> Printed {
         let Conclusion { lines, exit, .. } = problem.into();
         let text = if view.format == Format::Json {
-            json(&problem.reply_for(reader)).unwrap_or_default()
+            json(&problem_reply(problem, reader)).unwrap_or_default()
         } else {
             String::new()
         };

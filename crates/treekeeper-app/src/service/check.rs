@@ -5,10 +5,9 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::{printable, quoted};
+use treekeeper_model::{Problem, printable, quoted};
 
 use crate::config::{self, Overrides};
-use crate::problem::Problem;
 use crate::program::located;
 use crate::service::ClusterService;
 use crate::settings::Settings;

@@ -13,7 +13,7 @@ use treekeeper_core::promotion::{Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::State;
 use treekeeper_core::status::reading::ReadingWithDrift;
-use treekeeper_model::{OnDrift, Revision};
+use treekeeper_model::{OnDrift, Problem, Revision};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::saved::SavedPlan;
@@ -23,7 +23,6 @@ use super::query::Query;
 use super::{ClusterService, Run};
 use crate::deploy::plan_file;
 use crate::engine::{self, Job, Updates};
-use crate::problem::Problem;
 use crate::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
 
 impl ClusterService {

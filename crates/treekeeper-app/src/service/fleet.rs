@@ -17,8 +17,8 @@ use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::status::ClusterStatus;
-use treekeeper_model::{Observed, Revision, phrase};
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_model::{Failure, Observed, Problem, Revision, phrase};
+use treekeeper_sync::operation::Timestamp;
 
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
@@ -28,7 +28,6 @@ use crate::config::Overrides;
 use crate::engine;
 use crate::inspect::trees::TreeReader;
 use crate::operate::hosts::host_rules;
-use crate::problem::Problem;
 use crate::promotion::grant::{check_stages, commit_named};
 use crate::promotion::unreceived::unreceived_warning;
 use crate::repository::Repository;

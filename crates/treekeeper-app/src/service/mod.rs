@@ -28,12 +28,10 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::Trigger;
 use treekeeper_core::promotion::{Facts, Member, StageRecord};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Problem, Revision};
 
 use super::actor::actor;
-use super::problem::Problem;
 use super::repository::Repository;
 use super::settings::Settings;
 use crate::deploy::syncer::Syncer;

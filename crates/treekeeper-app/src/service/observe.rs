@@ -12,7 +12,7 @@ use treekeeper_core::status::reading::{AheadReport, ReadingWithDrift};
 use treekeeper_core::status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::{Revision, whole_seconds};
+use treekeeper_model::{Problem, Revision, whole_seconds};
 use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 
@@ -22,7 +22,6 @@ use crate::deploy::sync;
 use crate::engine;
 use crate::engine::Job;
 use crate::operate::status;
-use crate::problem::Problem;
 use crate::zk::{self, Session};
 
 /// When a status fetches the branch.

@@ -5,7 +5,7 @@ use std::path::Path;
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
-use treekeeper_model::{Intent, Revision};
+use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_sync::operation::{Event, Mode, Timestamp};
 use treekeeper_sync::plan::saved::SavedOptions;
 use treekeeper_sync::snapshot::Snapshot;
@@ -18,7 +18,6 @@ use crate::deploy::{plan_file, sync};
 use crate::engine::run_against;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
-use crate::problem::Problem;
 use crate::settings::Settings;
 use crate::zk::SessionOptions;
 

@@ -7,15 +7,14 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::interventions::{self, HostChange};
 use treekeeper_core::report::reply::Reply;
-use treekeeper_model::Reason;
 use treekeeper_model::pauses::Pause;
+use treekeeper_model::{Problem, Reason};
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
 use treekeeper_sync::operation::Timestamp;
 
 use super::ActionResult;
 use crate::operate::lock::{CandidateName, break_candidate};
 use crate::operate::{hosts, pause};
-use crate::problem::Problem;
 use crate::zk::Session;
 
 /// Runs an action that only changes one of treekeeper's own znodes.

@@ -2,15 +2,14 @@
 
 use treekeeper_core::report::history::{Commits, KnownDeployment};
 use treekeeper_core::report::masked_plan::MaskedPlan;
-use treekeeper_model::Revision;
 use treekeeper_model::history::Kind;
+use treekeeper_model::{Problem, Revision};
 
 use super::answer::Answer;
 use super::{ClusterService, blocking};
 use crate::files::private_file::random_key;
 use crate::inspect::history;
 use crate::inspect::places::SourceLines;
-use crate::problem::Problem;
 use crate::zk::Session;
 
 /// The most deployments whose commits the history lists, since each takes a git process.

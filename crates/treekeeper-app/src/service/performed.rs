@@ -3,11 +3,10 @@
 use serde::Serialize;
 use serde_json::Value;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
-
-use crate::problem::Problem;
 
 /// The result of an action that has run.
 pub struct ActionResult {

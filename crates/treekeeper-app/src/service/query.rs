@@ -14,9 +14,9 @@ use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Intent, Revision, ZnodePath};
+use treekeeper_model::{Failure, Intent, Problem, Revision, ZnodePath};
 use treekeeper_sync::action::{Overrides, SyncBody};
-use treekeeper_sync::operation::{Failure, Mode, Outcome, Receipt};
+use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
@@ -31,7 +31,6 @@ use crate::inspect::places::{SourceLines, places};
 use crate::inspect::search::search;
 use crate::operate::hosts::{count_commits_behind, hosts};
 use crate::operate::{audit, lock, status};
-use crate::problem::Problem;
 use crate::zk::Session;
 
 /// How long `monitor` compares the tree: Nagios gives a plugin 10 s.

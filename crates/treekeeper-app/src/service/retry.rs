@@ -5,12 +5,11 @@ use treekeeper_core::controller::Service as _;
 use treekeeper_core::controller::store::{ledger, records};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions};
-use treekeeper_model::ClusterVersion;
 use treekeeper_model::code::Code;
+use treekeeper_model::{ClusterVersion, Problem};
 use treekeeper_sync::action::CommitBody;
 
 use super::{ActionResult, ClusterService, Run};
-use crate::problem::Problem;
 use crate::promotion::grant::{check_commit_id, stage_named};
 
 impl ClusterService {

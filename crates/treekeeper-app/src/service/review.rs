@@ -10,7 +10,7 @@ use treekeeper_core::report::ending::Ending;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Revision, listed, printable};
+use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
 use treekeeper_sync::snapshot::Snapshot;
 use treekeeper_sync::solr;
@@ -24,7 +24,6 @@ use crate::engine::{RepositorySource, edited_schemas, run_against};
 use crate::files::first_mounts;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
-use crate::problem::Problem;
 use crate::settings::Settings;
 use crate::zk::SessionOptions;
 

@@ -13,10 +13,11 @@ use super::agent_file::FileSettings;
 use super::zkdeployment;
 use crate::actor::machine;
 pub use crate::config::OnFailure;
+use treekeeper_model::Problem;
+
 use crate::config::{AgentKeys, CountKey};
 use crate::duration::duration;
 use crate::operate::hosts::check_host;
-use crate::problem::Problem;
 
 /// The settings of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]

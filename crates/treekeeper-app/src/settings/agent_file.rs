@@ -2,14 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::{ZnodePath, printable, quoted};
+use treekeeper_model::{Problem, ZnodePath, printable, quoted};
 use treekeeper_sync::convergence::Failed;
 use treekeeper_sync::convergence::rendering::{Format, Template};
 
 use crate::config::{FileKeys, FormatKey};
 use crate::files::file_error::FileError;
 use crate::files::text_file::{read_settings, utf8};
-use crate::problem::Problem;
 
 /// The settings of one `[[agent.file]]` section.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,11 +5,10 @@ use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 
 use crate::config::{self, AuthKeys, KerberosKeys, TlsKeys};
 use crate::files::file_error::FileError;
-use crate::problem::Problem;
 use crate::zk::{Credentials, Kerberos, TlsFiles};
 
 /// The first byte of every keytab.

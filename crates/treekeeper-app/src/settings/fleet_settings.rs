@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::promotion::{Member, Stage, Unavailable};
-use treekeeper_model::quoted;
+use treekeeper_model::{Problem, quoted};
 
 use super::stages;
 use crate::config::{Overrides, Sources};
 use crate::engine::CommitCache;
-use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::settings::Settings;
 use crate::zk;

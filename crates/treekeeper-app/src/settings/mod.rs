@@ -27,7 +27,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{AllowKind, Layers, Ownership, printable};
+use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
 use treekeeper_sources::layer::{LayerLimits, Rules};
 use treekeeper_sources::treefile::ParseLimits;
 use treekeeper_sync::plan::JUTE_MAXBUFFER;
@@ -42,7 +42,6 @@ use super::config::{
     StandIn,
 };
 use super::duration::duration;
-use super::problem::Problem;
 use super::repository::Repository;
 use crate::deploy::policy::{self, SyncPolicy};
 use crate::deploy::syncer::Syncer;

@@ -6,10 +6,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strum::VariantArray;
 use treekeeper_core::notification::{Event, Sink, Subscription};
+use treekeeper_model::Problem;
 
 use crate::config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
 use crate::http::Address;
-use crate::problem::Problem;
 use crate::repository::Repository;
 
 /// The shortest secret that signs requests: a shorter one can be guessed.

@@ -1,12 +1,11 @@
 //! The settings of single sign-on.
 
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::access::claims::Rule;
 use treekeeper_sync::access::is_fleet_name;
 
 use crate::config::{OidcKeys, OidcRuleKeys};
 use crate::http::Address;
-use crate::problem::Problem;
 
 const SESSION_SECRET_BYTES_MIN: usize = 32;
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::Problem;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::hardening::Hardening;
 
 use super::Settings;
 use crate::deploy::access;
-use crate::problem::Problem;
 use crate::zk::NewAcl;
 
 /// The identities of each principal.

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use treekeeper_model::Problem;
 use treekeeper_model::remedy::Remedy;
 use treekeeper_sync::access::Tokens;
 use treekeeper_sync::reconciler::Schedule;
@@ -11,7 +12,6 @@ use treekeeper_sync::reconciler::Schedule;
 use super::tokens;
 use crate::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
 use crate::duration::duration;
-use crate::problem::Problem;
 
 /// The shortest poll interval. Faster polling would load the remote and gain nothing over a webhook.
 const POLL_MIN: Duration = Duration::from_secs(1);

@@ -6,12 +6,11 @@ use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
 use treekeeper_core::promotion::{Calendar, Freeze, Stage, Window};
-use treekeeper_model::{printable, quoted};
+use treekeeper_model::{Problem, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 
 use crate::config::{FreezeKeys, StageKeys, WindowKeys};
 use crate::duration;
-use crate::problem::Problem;
 
 /// The time beyond its soak for which a stage keeps a commit by default.
 pub(crate) const GRACE: Duration = Duration::from_secs(15 * 60);

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::access::{NewToken, TokenHolder, Tokens};
 
 use crate::config::read_text;
 use crate::files::private_file::random_bytes;
-use crate::problem::Problem;
 
 /// Reads the tokens of a file.
 ///

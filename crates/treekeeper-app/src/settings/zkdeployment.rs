@@ -4,12 +4,11 @@
 
 use std::path::Path;
 
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 
 use crate::config::AgentKeys;
 use crate::files::file_error::FileError;
 use crate::files::text_file::read_clean;
-use crate::problem::Problem;
 
 const SECTION: &str = "zkdeployment";
 /// The prefix of a value that is stored in a separate file.

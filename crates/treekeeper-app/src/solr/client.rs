@@ -7,8 +7,8 @@ use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use treekeeper_core::controller::Runtime;
+use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::solr::{self, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
 
 use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};

@@ -6,7 +6,8 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{self, BACKUPS_PATH, BackupIndexEntry, DataPart, OriginalZnode, PartName};
 use treekeeper_model::cluster::OWN_PATH;
-use treekeeper_model::{SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::code::Code;
+use treekeeper_model::{Problem, SharedBytes, ZnodePath, Zxid};
 use treekeeper_sync::operation::Store;
 
 use super::session::Presence;
@@ -22,6 +23,15 @@ pub enum BackupFault {
     Damaged(u64),
     #[error(transparent)]
     Zk(#[from] ZkError),
+}
+
+impl From<BackupFault> for Problem {
+    fn from(fault: BackupFault) -> Problem {
+        match fault {
+            BackupFault::Zk(error) => error.into(),
+            BackupFault::Damaged(_) => Problem::error(fault.to_string()).with_code(Code::NO_WAY_BACK),
+        }
+    }
 }
 
 /// Returns the parts of all backups; `None` if there is no store.

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use treekeeper_core::problem::{Kind, SessionError};
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::problem::{Kind, SessionError};
 use treekeeper_model::remedy::{Remedy, Retry};
-use treekeeper_sync::operation::{Failure, FailureKind, OpFault};
+use treekeeper_model::{Failure, FailureKind, printable};
+use treekeeper_sync::operation::OpFault;
 use treekeeper_zookeeper::sasl::SaslError;
 use treekeeper_zookeeper::{End, Error, ErrorCode};
 
@@ -320,5 +320,14 @@ mod tests {
                 assert!(hint.contains(setting), "{hint}");
             }
         }
+    }
+
+    #[test]
+    fn lost_reply_is_an_unknown_outcome_and_keeps_its_source() {
+        let problem = treekeeper_model::Problem::from(ZkError::Ambiguous("writing /hosts".to_owned()));
+        assert_eq!(problem.kind, Kind::Unknown);
+        assert_eq!(problem.code(), Some(Code::OUTCOME_UNKNOWN));
+        let cause = std::error::Error::source(&problem).and_then(|cause| cause.downcast_ref::<ZkError>());
+        assert!(matches!(cause, Some(ZkError::Ambiguous(_))), "{problem:?}");
     }
 }

@@ -17,13 +17,12 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{ClusterVersion, Intent, Revision};
+use treekeeper_model::{ClusterVersion, Intent, Problem, Revision};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use treekeeper_sync::operation::{HeldDrift, Mode};
 
 use crate::observation::Records;
-use crate::problem::Problem;
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
 
 pub use recorded::{drops_safeguards, may_record};

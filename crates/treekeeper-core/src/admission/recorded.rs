@@ -5,7 +5,7 @@
 
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, RecordedSafeguard, Safeguard};
-use treekeeper_model::{Intent, RecordFault, printable};
+use treekeeper_model::{Intent, Problem, RecordFault, printable};
 use treekeeper_sync::gate::Admission;
 use treekeeper_sync::operation::Mode;
 
@@ -14,7 +14,6 @@ use super::rules::ServiceRules;
 use super::verdicts::restrict_rollback_targets;
 use super::{Evidence, Write};
 use crate::observation::{DaemonPresence, Records};
-use crate::problem::Problem;
 
 /// Refuses a sync whose configuration lacks what the cluster has recorded, or may have recorded.
 pub(super) fn check(

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::backup::OriginalZnode;
-use treekeeper_model::{Intent, OnDrift, Revision};
+use treekeeper_model::{Intent, OnDrift, Problem, Revision};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::Mode;
 use treekeeper_sync::plan::saved::SavedPlan;
 
-use crate::problem::Problem;
 use crate::promotion::SyncTarget;
+use crate::report::problem::repair_must_overwrite;
 
 /// The parameters and permissions of one sync.
 #[derive(Clone, Debug, Default)]
@@ -124,7 +124,7 @@ pub fn sync_request(
             .on_drift
             .is_some_and(|requested| requested != OnDrift::Overwrite)
     {
-        return Err(Problem::repair_must_overwrite());
+        return Err(repair_must_overwrite());
     }
     Ok(SyncRequest {
         intent: if overrides.repair { Intent::Repair } else { intent },

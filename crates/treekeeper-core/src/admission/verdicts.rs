@@ -1,12 +1,11 @@
 //! The gates that come from the cluster's own ledger: the commits that have failed in it.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Intent, Phrase, phrase};
+use treekeeper_model::{Intent, Phrase, Problem, phrase};
 use treekeeper_sync::gate::{Admission, Withheld};
 
 use super::request::{SyncRequest, Trigger};
 use super::{Clearance, Evidence};
-use crate::problem::Problem;
 use crate::promotion::{Ledger, VerdictState};
 
 /// Adds the gates of the cluster's verdicts.

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 use treekeeper_model::history::{HistoryRecord, Kind};
-use treekeeper_model::{Intent, Observed, Revision};
+use treekeeper_model::{Failure, Intent, Observed, Problem, Revision};
 use treekeeper_sync::gate::PastSync;
-use treekeeper_sync::operation::{Depth, Failure, Mode};
+use treekeeper_sync::operation::{Depth, Mode};
 
 use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
@@ -20,7 +20,6 @@ use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
 use crate::observation::Records;
-use crate::problem::Problem;
 use crate::promotion::{Facts, Ledger};
 
 /// The result of an admission.

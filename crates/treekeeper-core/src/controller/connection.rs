@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_model::audit::AUDIT_PATH;
-use treekeeper_model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
+use treekeeper_model::cluster::{ClusterReading, LEDGER_PATH, LockStyle, ROSTER_PATH};
 use treekeeper_model::follow_up::FOLLOW_UP_PREFIX;
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;
 use treekeeper_model::pauses::PAUSES_PATH;
-use treekeeper_model::{Observed, ZnodePath};
+use treekeeper_model::problem::SessionError;
+use treekeeper_model::{Observed, Problem, ZnodePath};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Denial, Depth, Timestamp};
 use treekeeper_sync::plan::Plan;
@@ -19,8 +20,6 @@ use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH};
 
 use super::runtime::Runtime;
 use super::signal::Signal;
-use crate::problem::{Problem, SessionError};
-use crate::promotion::LEDGER_PATH;
 
 /// A ZooKeeper client that can also read the state of the whole cluster. Clones share the session.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]

@@ -2,7 +2,7 @@
 
 use futures_util::future::join;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Intent, Revision, history};
+use treekeeper_model::{Intent, Problem, Revision, history};
 use treekeeper_sync::action::Deployer;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
@@ -18,7 +18,6 @@ use super::watch::{CheckTimer, Watch};
 use super::{safeguards, turn};
 use crate::admission::{Clearance, ServiceRules, SyncRequest, Trigger, check_reviewed};
 use crate::observation::{DaemonPresence, Records};
-use crate::problem::Problem;
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, VerdictState, Wait};
 use crate::status::Attempt;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Problem, Revision};
 
 use super::connection::ClusterClient;
 use super::promoter::Promoter;
@@ -12,7 +12,6 @@ use super::source::Source;
 use super::store::status;
 use crate::admission::ServiceRules;
 use crate::observation::ReadingWithRecords;
-use crate::problem::Problem;
 use crate::promotion::{Facts, StageRecord};
 
 /// How long an action waits for a fetch.

@@ -1,5 +1,6 @@
 //! The execution of an operation together with its follow-up steps.
 
+use treekeeper_model::Problem;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::plan::Plan;
@@ -10,7 +11,6 @@ use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
 use super::store::{audit, ledger, records};
-use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 

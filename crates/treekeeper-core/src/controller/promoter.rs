@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use treekeeper_model::{Observed, Revision};
+use treekeeper_model::{Observed, Problem, Revision};
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Moment;
@@ -17,7 +17,6 @@ use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 use super::store::records;
 use crate::observation::Records;
-use crate::problem::Problem;
 use crate::promotion::{
     Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Divergence, Facts, Member, Stage,
     StageEvents, StageView, Unavailable,

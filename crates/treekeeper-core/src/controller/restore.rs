@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_model::pauses::{Hold, Pause, RESTORED};
-use treekeeper_model::{Reason, ZnodePath, utc};
+use treekeeper_model::{Problem, Reason, ZnodePath, utc};
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
 use super::connection::{ClusterClient, Connection};
@@ -11,7 +11,6 @@ use super::operate::{Backlog, operate};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::store::pauses;
-use crate::problem::Problem;
 use crate::report::Line;
 
 /// How long self-healing skips restored znodes, which leaves time to commit them.

@@ -4,7 +4,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{Intent, Revision, counted, history as ring, printable};
+use treekeeper_model::{Intent, Problem, Revision, counted, history as ring, printable};
 use treekeeper_sync::action::RollbackBody;
 use treekeeper_sync::operation::{Depth, Receipt};
 
@@ -12,7 +12,6 @@ use super::connection::{ClusterClient, Connection};
 use super::deploy;
 use super::service::{Run, Service};
 use crate::admission::{SyncRequest, Trigger, sync_request};
-use crate::problem::Problem;
 
 /// A number with more digits is an abbreviated commit id, not a number of steps.
 const STEP_DIGITS_MAX: usize = 2;

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use treekeeper_model::{Failure, Problem};
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Moment;
-
-use crate::problem::Problem;
 
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);

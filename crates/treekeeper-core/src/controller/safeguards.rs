@@ -1,5 +1,6 @@
 //! Keeps the cluster's record of its safeguards current after a sync, and tells the operator what changed.
 
+use treekeeper_model::Problem;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, SAFEGUARDS_PATH, Safeguard, SafeguardRecord, Safeguards};
 use treekeeper_sync::exchange::{ReadNode, update_own};
@@ -10,7 +11,6 @@ use super::connection::ClusterClient;
 use super::store::records;
 use crate::admission::{SyncRequest, Trigger, drops_safeguards, may_record};
 use crate::observation::Records;
-use crate::problem::Problem;
 
 /// Records the safeguards of the configuration with which a sync has run.
 pub(super) async fn record(

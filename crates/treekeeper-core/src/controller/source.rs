@@ -4,9 +4,9 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::{Revision, whole_seconds};
+use treekeeper_model::{Failure, Revision, whole_seconds};
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::{FETCH_OVERDUE, Failure, Timestamp};
+use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
 
 use super::promoter::Promoter;
 use super::runtime::Runtime;

@@ -1,6 +1,7 @@
 //! The exit codes of all commands, and their mapping from outcomes.
 
 use treekeeper_model::code::Code;
+use treekeeper_model::problem::Kind;
 use treekeeper_sync::convergence::monitor::Level;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::intervention::{Ending, Refusal};
@@ -117,5 +118,18 @@ pub(crate) fn follow_up_failure(receipt: &Receipt) -> Option<(Exit, Code, &str)>
         FollowUpEnd::Done => None,
         FollowUpEnd::Refused(why) => Some((Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why)),
         FollowUpEnd::Owed(why) => Some((Exit::Unknown, Code::RELOAD_OWED, why)),
+    }
+}
+
+impl From<Kind> for Exit {
+    fn from(kind: Kind) -> Exit {
+        match kind {
+            Kind::Error | Kind::Absent | Kind::Denied => Exit::Error,
+            Kind::Usage => Exit::Usage,
+            Kind::Refused => Exit::Refused,
+            Kind::Stopped => Exit::Stopped,
+            Kind::Busy => Exit::LockHeld,
+            Kind::Unknown => Exit::Unknown,
+        }
     }
 }

@@ -12,9 +12,6 @@ use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
 use crate::promotion::FailedChange;
 
-/// The znode of the ledger.
-pub const LEDGER_PATH: &str = "/treekeeper/promotion";
-
 /// The most verdicts in a ledger. The znode is rewritten after every health check, so it is kept to about 30 KB.
 pub(super) const VERDICTS_MAX: usize = 100;
 

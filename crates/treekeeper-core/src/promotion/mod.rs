@@ -42,8 +42,7 @@ pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
 pub use hidden::HiddenNames;
 pub use hosts::HostsState;
 pub use ledger::{
-    Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, StartedRollback, Verdict,
-    VerdictState,
+    Approval, Grant, Ledger, RefusalResponse, StageRecord, StartedRollback, Verdict, VerdictState,
 };
 pub use records::{Cause, Rejection, Turn, short_digest};
 pub use retry_scope::RetryScope;

@@ -19,7 +19,7 @@ pub use checks::{
     acl_rules, capture, collections, diagnostics, enforcement, exposure, files, findings, hardening, sarif,
 };
 pub use cluster::{activity, base, blame, history, hosts, lock, reading, snapshot, times, znode};
-pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, summary};
+pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, problem, summary};
 pub use output::line::{Line, Word};
 pub use output::{hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use treekeeper_app::Problem;
 use treekeeper_app::engine::intervene_on;
 use treekeeper_app::operate::audit;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_model::{ClusterVersion, DataVersion, Value};
+use treekeeper_model::{ClusterVersion, DataVersion, Problem, Value};
 use treekeeper_sync::convergence::restore::SeenWrites;
 use treekeeper_sync::convergence::{Convergence, Failed};
 use treekeeper_sync::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};

@@ -27,11 +27,10 @@ use sources::Sources;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_sync::exchange::agent::{self, Halt, Rules};
 
 pub use preflight::{Preview, check, check_without_writing, preview};

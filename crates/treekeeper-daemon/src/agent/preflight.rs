@@ -7,11 +7,10 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::program::located;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::{Session, SessionOptions};
-use treekeeper_model::{ClusterVersion, DataVersion, printable, quoted};
+use treekeeper_model::{ClusterVersion, DataVersion, Problem, printable, quoted};
 use treekeeper_sync::convergence::{AgentStep, Rest};
 use treekeeper_sync::exchange::{read_carried, watch_hosts};
 

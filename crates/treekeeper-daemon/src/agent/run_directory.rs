@@ -9,12 +9,11 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use treekeeper_app::Problem;
 use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::files::private_file::{replace, replace_with_mode};
 use treekeeper_app::system::boot_id;
 use treekeeper_app::zk::SessionKey;
-use treekeeper_model::{Value, json_value, write_json};
+use treekeeper_model::{Problem, Value, json_value, write_json};
 use treekeeper_sync::convergence::monitor::Status;
 use treekeeper_sync::convergence::restore::SeenWrites;
 use treekeeper_sync::convergence::{Convergence, WAITING, status_word};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
+use treekeeper_model::Problem;
 
 use super::Log;
 use super::cluster::Running;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use treekeeper_app::actor::actor;
 use treekeeper_app::repository::Repository;
+use treekeeper_app::settings;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_app::settings::serve::ServeSettings;
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_app::{Problem, settings};
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_model::OnDrift;
+use treekeeper_model::{OnDrift, Problem};
 use treekeeper_sync::access::Tokens;
 use treekeeper_sync::operation::Timestamp;
 

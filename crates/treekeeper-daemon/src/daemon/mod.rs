@@ -17,9 +17,9 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::runtime::Tokio;
+use treekeeper_model::Problem;
 
 use crate::server::{self, Server};
 use crate::service_manager;

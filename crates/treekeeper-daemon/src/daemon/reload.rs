@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
-use treekeeper_app::Problem;
 use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::notify::Recipient;
 use treekeeper_app::settings::principals::Principals;
 use treekeeper_app::system;
 use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_model::Problem;
 
 use super::Log;
 use super::clusters::Clusters;

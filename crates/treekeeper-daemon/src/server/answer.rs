@@ -3,11 +3,13 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use treekeeper_app::{Kind, Problem};
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::report::audit::{ActionReport, AuditEntry};
+use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::report::problem::problem_reply;
 use treekeeper_core::report::reply::{Messages, Reply};
-use treekeeper_model::printable_json;
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Problem, printable_json};
 
 /// The reasons and hints of a refusal, attached to the JSON response so that it can be rendered as a page.
 #[derive(Clone, Debug)]
@@ -58,7 +60,10 @@ pub(super) fn too_many(reason: &str, seconds: u16) -> Response {
 
 /// Returns the error response for a problem.
 pub(super) fn problem(problem: &Problem) -> Response {
-    refused(status_of(problem), &problem.reply())
+    refused(
+        status_of(problem),
+        &problem_reply(problem, &Invocation::default()),
+    )
 }
 
 /// Returns the error response for the name of a cluster that does not exist.
@@ -66,7 +71,10 @@ pub(super) fn unknown_cluster() -> Response {
     // The outcome `usage` tells a client that its `--cluster` is wrong.
     let problem =
         Problem::usage("this daemon has no such cluster").with_hint("`treekeeper fleet` lists the clusters");
-    refused(StatusCode::NOT_FOUND, &problem.reply())
+    refused(
+        StatusCode::NOT_FOUND,
+        &problem_reply(&problem, &Invocation::default()),
+    )
 }
 
 /// Returns the error response for a failed action, with its id and its audit entry.
@@ -78,7 +86,7 @@ pub(super) fn problem_of_action(problem: &Problem, entry: &AuditEntry) -> Respon
         #[serde(flatten)]
         action: ActionReport<'a>,
     }
-    let reply = &problem.reply();
+    let reply = &problem_reply(problem, &Invocation::default());
     with_details(
         json(
             status_of(problem),

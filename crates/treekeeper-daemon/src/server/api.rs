@@ -13,15 +13,15 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
-use treekeeper_app::{Kind, Problem};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, Problem};
 use treekeeper_sync::access::{Role, judge};
 use treekeeper_sync::action::PathText;
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::plan::Style;
 
 use super::form::fields;

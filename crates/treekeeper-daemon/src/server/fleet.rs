@@ -16,7 +16,6 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{SyncPreview, new_action_id};
-use treekeeper_app::{Kind, Problem};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
 use treekeeper_core::report::conclusion::ActionState;
@@ -24,10 +23,11 @@ use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::reply::Reply;
-use treekeeper_model::Revision;
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_sync::access::{AccessDenial, Role, judge};
 use treekeeper_sync::action::{ActionKind, ActionRequest};
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Caller;
 use super::{RequestContext, actions, answer};

@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
-use treekeeper_app::Problem;
+use treekeeper_model::Problem;
 use treekeeper_model::remedy::Retry;
 use treekeeper_sync::access::{AccessDenial, PREFIX, ROLE_HEADER, Role, TokenHash, TokenHolder, judge};
 use treekeeper_sync::operation::Timestamp;

@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::engine::{self, Connection};
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::service::{ActionResult, ClusterService, Run};
@@ -17,6 +16,7 @@ use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Controls, aborted, queue};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 

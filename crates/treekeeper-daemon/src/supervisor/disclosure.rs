@@ -3,10 +3,10 @@
 //! A daemon without tokens serves every local user, and must not lend them its ZooKeeper credentials.
 
 use treekeeper_app::service::Query;
-use treekeeper_app::{Kind, Problem};
 use treekeeper_core::promotion::Facts;
 use treekeeper_core::status::ClusterStatus;
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::problem::Kind;
+use treekeeper_model::{Failure, Problem};
 
 /// The part of a cluster that the HTTP server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

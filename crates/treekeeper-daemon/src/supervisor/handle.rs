@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
-use treekeeper_app::Problem;
 use treekeeper_app::operate::audit;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::service::ClusterService;
@@ -16,7 +15,7 @@ use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
-use treekeeper_model::{ZnodePath, whole_seconds};
+use treekeeper_model::{Problem, ZnodePath, whole_seconds};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;

@@ -341,8 +341,9 @@ mod tests {
     use treekeeper_core::observation::ReadingWithRecords;
     use treekeeper_core::status::drift::{Drift, UnknownDrift};
     use treekeeper_core::status::reading::HostReport;
+    use treekeeper_model::Failure;
     use treekeeper_model::cluster::ClusterReading;
-    use treekeeper_sync::operation::{Failure, Timestamp};
+    use treekeeper_sync::operation::Timestamp;
 
     use super::*;
 

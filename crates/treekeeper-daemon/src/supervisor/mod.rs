@@ -28,11 +28,11 @@ use process::{ObserverThreads, ThisProcess};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::engine::{CacheClient, CacheRequest};
 use treekeeper_core::controller::daemon::{self, Controls};
 use treekeeper_core::promotion::HiddenNames;
 use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::ActionRequest;
 
 pub use disclosure::Disclosure;

@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
 use tokio::time::timeout;
-use treekeeper_app::Problem;
 use treekeeper_app::promotion::grant::ruling;
 use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
@@ -14,7 +13,7 @@ use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::{Phrase, Revision, hex, phrase};
+use treekeeper_model::{Phrase, Problem, Revision, hex, phrase};
 use treekeeper_sync::action::{
     Action, ActionKind, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,
 };

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::promotion::health_check::HealthCheck;
 use treekeeper_app::repository::Repository;
@@ -14,7 +13,7 @@ use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates, NeededStag
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
 use treekeeper_core::promotion::{Facts, Member};
-use treekeeper_model::Revision;
+use treekeeper_model::{Problem, Revision};
 use treekeeper_sync::reconciler::Schedule;
 
 /// The connections to the clusters of a fleet, by name.

@@ -47,6 +47,10 @@ pub const STATE_PATH: &str = "/treekeeper/state";
 pub const ROOTS_PATH: &str = "/treekeeper/roots";
 /// The default znode whose `version` is the version that every host should run; see [`HostsPath`].
 pub const HOSTS_PATH: &str = "/hosts";
+/// The znode of the ledger: the verdicts and approvals.
+pub const LEDGER_PATH: &str = "/treekeeper/promotion";
+/// The znode in which the leader stores the heals, so that the next leader continues the count.
+pub const HEALS_PATH: &str = "/treekeeper/heals";
 /// The maximum size of the hosts znode apart from its version, because every step of a sync writes that znode.
 pub const OWN_NODE_BYTES_MAX: usize = 64 * 1024;
 /// The version that a cluster has before its first sync.

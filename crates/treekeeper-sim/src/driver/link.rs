@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError, WatchedChanges, Watches};
-use treekeeper_core::problem::Problem;
-use treekeeper_model::ZnodePath;
 use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::{Problem, ZnodePath};
 
 use crate::commit::is_within;
 use crate::process::{Access, Session, SessionError};

@@ -12,7 +12,7 @@ use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_model::lock_queue::Queue;
-use treekeeper_model::{LiveNode, Revision, Tree, ZnodePath};
+use treekeeper_model::{Failure, LiveNode, Revision, Tree, ZnodePath};
 use treekeeper_sync::exchange::{
     Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
     ServerCheck, WriteOnce,
@@ -20,8 +20,8 @@ use treekeeper_sync::exchange::{
 use treekeeper_sync::intervention::{self, Command, Intervention};
 use treekeeper_sync::operation::stepper::{Answer, Request};
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt, Scope, Store,
-    Survey, Timestamp,
+    CommitAnswer, Commitment, Depth, Event, LockAnswer, Operation, Outcome, Receipt, Scope, Store, Survey,
+    Timestamp,
 };
 use treekeeper_sync::solr::{Znodes, baseline, read_indexes};
 

@@ -4,10 +4,11 @@ use std::cell::Cell;
 use std::fmt;
 
 use memkeeper::database::{ErrorCode, Request, Response};
-use treekeeper_core::problem::{self, Kind};
 use treekeeper_model::code::Code;
+use treekeeper_model::problem::{self, Kind};
+use treekeeper_model::{Failure, FailureKind};
 use treekeeper_sync::exchange::Fault;
-use treekeeper_sync::operation::{Failure, FailureKind, OpFault};
+use treekeeper_sync::operation::OpFault;
 
 use super::mishap::Process;
 use super::remembered::Remembered;

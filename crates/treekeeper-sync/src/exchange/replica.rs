@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use treekeeper_model::cluster::HEALS_PATH;
 use treekeeper_model::lock_queue::CandidateOwner;
 use treekeeper_model::{DataVersion, printable};
 
@@ -11,7 +12,7 @@ use super::own_node::{create_below_own, create_own};
 use super::{Client, Found, Mode, ReadNode, Stat};
 use crate::reconciler::election::{self, LEADER_PATH};
 use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
-use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
+use crate::reconciler::{Heals, Moment, Role};
 
 /// One of a cluster's daemons.
 #[derive(Debug, Default)]

@@ -6,13 +6,13 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    ClusterVersion, DataVersion, Observed, Properties, Reason, Revision, Text, Value, ZnodePath, encode,
-    json_value, utc, write_json,
+    ClusterVersion, DataVersion, Failure, Observed, Properties, Reason, Revision, Text, Value, ZnodePath,
+    encode, json_value, utc, write_json,
 };
 
 use super::{Command, Ending, Refusal};
 use crate::gate::{HostConvergence, HostRules};
-use crate::operation::{Failure, Op};
+use crate::operation::Op;
 
 /// The action that follows from a reading.
 pub(super) enum Decision {

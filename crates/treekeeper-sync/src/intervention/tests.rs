@@ -4,10 +4,9 @@ use std::fmt::Write;
 
 use insta::assert_snapshot;
 use treekeeper_model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
-use treekeeper_model::{DataVersion, Observed, Revision, Zxid};
+use treekeeper_model::{DataVersion, FailureKind, Observed, Revision, Zxid};
 
 use super::*;
-use crate::operation::FailureKind;
 
 const AT: &str = "2026-01-02T03:04:05Z";
 

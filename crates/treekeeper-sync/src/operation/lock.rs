@@ -5,15 +5,13 @@ use std::mem::take;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Inspect, Retry};
-use treekeeper_model::{DataVersion, ZnodePath};
+use treekeeper_model::{DataVersion, Failure, ZnodePath};
 
-use super::evaluate::{Evaluated, Subject};
+use super::evaluate::{self, Evaluated, Subject};
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run, Setback};
-use super::{
-    Depth, Event, Failure, LockAnswer, Op, OpFault, Outcome, Scope, Timestamp, evaluate, fetch, gates,
-};
+use super::{Depth, Event, LockAnswer, Op, OpFault, Outcome, Scope, Timestamp, fetch, gates};
 
 /// The cluster lock.
 #[derive(Default)]

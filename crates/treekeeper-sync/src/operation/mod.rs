@@ -48,7 +48,6 @@ pub use types::answer::{
 };
 pub use types::commitment::{Commitment, Op, Transaction};
 pub use types::denial::{Denial, Right};
-pub use types::failure::{Failure, FailureKind};
 pub use types::held::LockHeld;
 pub use types::hooks::{ApprovalRequest, FollowUpRules, Hook};
 pub use types::known::KnownCommits;

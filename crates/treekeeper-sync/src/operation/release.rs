@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::ZnodePath;
 use treekeeper_model::backup::{PartName, pending_path};
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{FailureKind, ZnodePath};
 
 use super::lock::Lock;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run};
-use super::{FailureKind, Op, Store};
+use super::{Op, Store};
 
 /// Releases the lock if it is still ours, after removing a backup that was written ahead and is not needed.
 pub async fn release(

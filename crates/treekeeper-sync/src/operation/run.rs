@@ -1,9 +1,9 @@
 //! The shell and the output of a running operation, and the ways in which a step can end it.
 
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{Failure, Revision};
 
-use super::{Failure, Outcome, Receipt, Shell};
+use super::{Outcome, Receipt, Shell};
 use crate::gate::Blocker;
 use crate::plan::DiffCache;
 

@@ -19,8 +19,6 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(300)
 const REMEMBERED: Duration = Duration::from_secs(3_600);
 /// The most znodes that are tracked. Further znodes, as after another client's sync, are healed whenever they drift.
 const PATHS_MAX: usize = 10_000;
-/// The znode in which the leader stores the heals, so that the next leader continues the count.
-pub const HEALS_PATH: &str = "/treekeeper/heals";
 /// The most bytes of paths that are stored in that znode.
 const KEPT_BYTES_MAX: usize = 256 << 10;
 

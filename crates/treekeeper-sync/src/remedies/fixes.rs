@@ -73,6 +73,7 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
             "use the treekeeper release that wrote the state, or a newer release; if a manual edit damaged \
              the state znode, delete the znode (the next sync recreates it)"
         }
+        Fix::ReadOwedStep => "use the treekeeper release that wrote the znode, or sync with `--drop-reload`",
         Fix::CorrectProtectedGlob => "if a manual edit damaged the state znode, correct the invalid glob",
         Fix::ConfigureRepository => {
             "pass --url GIT_URL, or set `url` in [git] of the machine configuration \

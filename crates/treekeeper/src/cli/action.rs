@@ -1,9 +1,9 @@
 //! The options that all actions share, and the call that runs an action locally or through a daemon.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::check_action;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::Action;
 
 use super::client::perform;

@@ -1,12 +1,12 @@
 //! Calls the cluster service: in this process, or through a daemon with `--server`.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
 use treekeeper_app::engine::{Job, Updates};
 use treekeeper_app::files::private_file::random_key;
 use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::{Event, Receipt};
 use treekeeper_sync::plan::Secrets;

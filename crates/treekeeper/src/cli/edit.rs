@@ -1,6 +1,5 @@
 //! The code that `import`, `set` and `ln` share to run an edit and report its outcome.
 
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
 use treekeeper_app::engine::Job;
 use treekeeper_app::service::ClusterService;
@@ -10,7 +9,7 @@ use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::{Messages, Reply};
-use treekeeper_model::ZnodePath;
+use treekeeper_model::{Problem, ZnodePath};
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 

@@ -8,10 +8,10 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use treekeeper_app::duration;
 use treekeeper_app::service::ClusterService;
 use treekeeper_app::settings::Settings;
-use treekeeper_app::{Problem, duration};
-use treekeeper_model::OnDrift;
+use treekeeper_model::{OnDrift, Problem};
 
 /// `--on-drift`, which every command that plans a commit takes.
 #[derive(Clone, Copy, Debug, Args)]

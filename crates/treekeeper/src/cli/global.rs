@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
-use treekeeper_app::Problem;
 use treekeeper_app::config::Overrides;
 use treekeeper_app::service::{ClusterService, Format, View};
 use treekeeper_app::settings::Settings;
@@ -12,7 +11,7 @@ use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::{Layers, Overlay};
+use treekeeper_model::{Layers, Overlay, Problem};
 
 use super::flags::choice;
 use super::log_format::LogFormat;

@@ -3,7 +3,6 @@
 use std::io::{IsTerminal, stderr, stdin, stdout};
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, refusal, reindex_note, ruling, stage_named,
@@ -14,7 +13,7 @@ use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::action::{Action, CommitBody, GrantBody};
 
 use super::action::Reason;

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::clone_repository::{self, Access, CloneRepository, Decision, RecordedCluster};
 use treekeeper_app::authoring::worktree;
 use treekeeper_app::config::{Overrides, StandIn};
@@ -10,7 +9,7 @@ use treekeeper_app::git::top_of_clone;
 use treekeeper_app::settings::Settings;
 use treekeeper_core::report::Line;
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::phrase;
+use treekeeper_model::{Problem, phrase};
 
 use super::global::Global;
 use super::runtime::block_on;

@@ -53,8 +53,8 @@ use arguments::Arguments;
 use clap::CommandFactory;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::markdown;
-use treekeeper_model::{printable, unprintable};
-use treekeeper_sync::operation::Failure;
+use treekeeper_core::report::problem::problem_reply;
+use treekeeper_model::{Failure, printable, unprintable};
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {
@@ -76,7 +76,7 @@ pub fn main() -> ExitCode {
         say::problem(&problem);
         // Ignore a write error: it is the problem that was just reported.
         if wants_json() {
-            let _ = stdout::print_json(&problem.reply_for(&hints::reader()));
+            let _ = stdout::print_json(&problem_reply(&problem, &hints::reader()));
         } else if wants_format("markdown") {
             print_comment(problem.failure());
         }

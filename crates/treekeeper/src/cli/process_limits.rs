@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use treekeeper_app::Problem;
+use treekeeper_model::Problem;
 
 /// The files, pipes and sockets that treekeeper and its git need at once, with some to spare.
 const FILES_MIN: u64 = 64;

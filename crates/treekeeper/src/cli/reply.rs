@@ -2,11 +2,11 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::service::check::ConfigCheck;
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
 use treekeeper_core::report::reply::{Messages, Reply};
+use treekeeper_model::Problem;
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use futures_util::FutureExt;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::Problem;
+use treekeeper_model::Problem;
 
 use super::signals;
 

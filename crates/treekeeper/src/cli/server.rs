@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_app::http::Authorities;
 use treekeeper_app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
@@ -13,7 +12,7 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_model::{phrase, printable};
+use treekeeper_model::{Problem, phrase, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::global::Global;

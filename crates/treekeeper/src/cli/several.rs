@@ -1,16 +1,16 @@
 //! `--stage` and `--all`: one action on several clusters.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::stage_named;
 use treekeeper_app::service::{Query, check_action, several};
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_core::problem::Kind;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::Problem;
+use treekeeper_model::problem::Kind;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::action::ActionArgs;

@@ -4,9 +4,8 @@ use std::io::Write;
 
 use anstream::adapter::StripStr;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_core::report::Line;
-use treekeeper_model::printable_json;
+use treekeeper_model::{Problem, printable_json};
 
 use super::{fold, hints};
 

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
+use treekeeper_app::duration;
 use treekeeper_app::promotion::wait::Wait;
 use treekeeper_app::service::{ActionResult, ClusterService, check_action};
-use treekeeper_app::{Problem, duration};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_model::Revision;
+use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_sync::action::Action;
-use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::client::perform;

@@ -8,14 +8,13 @@ use treekeeper_core::adoption::Additions;
 use treekeeper_core::report::acl_rules::{ExportedRules, LiveAcls, subtree_glob};
 use treekeeper_model::acl::{ADMIN, READ};
 use treekeeper_model::acl_rules::{ANYONE, AclRule};
-use treekeeper_model::{Subtrees, ZnodePath, file_path};
+use treekeeper_model::{Problem, Subtrees, ZnodePath, file_path};
 use treekeeper_sources::capture::{Capture, WorkingCopy};
 
 use super::LiveDrift;
 use crate::authoring::export_files::acl_sections;
 use crate::authoring::repository_file::RepositoryFile;
 use crate::git::SETTINGS_FILE;
-use crate::problem::Problem;
 
 /// The new znodes that git would give to more readers than they have.
 pub(super) struct ClosedZnodes {

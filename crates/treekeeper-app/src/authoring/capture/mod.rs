@@ -16,7 +16,7 @@ use treekeeper_core::status::drift::Compared;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
-use treekeeper_model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
+use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, printable};
 use treekeeper_sources::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::treefile::Diagnostic;
@@ -26,7 +26,6 @@ use treekeeper_sync::plan::Change;
 use self::acl_rules::ClosedZnodes;
 use crate::git::{self, ReadLimits};
 use crate::inspect::acls::{known_identities, live_acls};
-use crate::problem::Problem;
 use crate::repository::Repository;
 use crate::zk::{self, ReadMethod, Session};
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use treekeeper_model::{Layout, SecretPaths, SharedBytes, SourceFile, file_path};
+use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
 use treekeeper_sources::capture::WorkingCopy;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_sources::treefile::{Diagnostic, FileValues};
@@ -12,7 +12,6 @@ use crate::authoring::schemas;
 use crate::authoring::validate::settings_diagnostic;
 use crate::engine;
 use crate::git::{self, DirectoryFiles, Entry, FileSource, GitError, ReadLimits};
-use crate::problem::Problem;
 
 /// Returns the files of these layers, named relative to `base`, or the errors in their settings.
 pub(super) fn working_copy(

@@ -9,10 +9,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{SharedBytes, printable};
+use treekeeper_model::{Problem, SharedBytes, printable};
 
 use crate::files::file_error::FileError;
-use crate::problem::Problem;
 
 type Edited = BTreeMap<String, Option<SharedBytes>>;
 

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::adoption::AdoptedSubtree;
-use treekeeper_model::Layout;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
-use treekeeper_model::{DesiredTree, Mount, OnDrift, Ownership, ZnodePath, phrase, printable, shell_word};
+use treekeeper_model::{
+    DesiredTree, Layout, Mount, OnDrift, Ownership, Problem, ZnodePath, phrase, printable, shell_word,
+};
 use treekeeper_sources::layer::EncryptedFiles;
 use treekeeper_sources::layer::Rules;
 
@@ -16,7 +17,6 @@ use crate::authoring::worktree::{has_tree, has_tree_files, layers_at};
 use crate::engine::Decrypters;
 use crate::git;
 use crate::git::{ReadLimits, SETTINGS_FILE};
-use crate::problem::Problem;
 use crate::settings::Settings;
 
 /// A repository in a working tree, as it was before the command.

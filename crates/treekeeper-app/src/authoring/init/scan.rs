@@ -5,8 +5,8 @@ use treekeeper_core::adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind
 use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, RUN_TIME_ROOTS, RuleSource, SecretPaths,
-    Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
+    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, Problem, RUN_TIME_ROOTS, RuleSource,
+    SecretPaths, Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Scope;
@@ -14,7 +14,6 @@ use treekeeper_sync::operation::Scope;
 use crate::authoring::export_files::check_mountable;
 use crate::engine::Updates;
 use crate::inspect::acls::{known_identities, live_acls};
-use crate::problem::Problem;
 use crate::settings::principals::Principals;
 use crate::zk::{self, SeenAcls, Session, SessionOptions, ZkError};
 

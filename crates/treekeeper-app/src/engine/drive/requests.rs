@@ -9,13 +9,13 @@ use treekeeper_core::controller::store::records;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{
-    LiveTree, NAMED_MAX, Observed, Relation, Revision, ZnodePath, counted, listed, printable,
+    Failure, LiveTree, NAMED_MAX, Observed, Relation, Revision, ZnodePath, counted, listed, printable,
 };
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
-    Evaluation, Event, Failure, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending,
-    Scope, ServerCheckAnswer, Shell, Store, Survey, Timestamp,
+    Evaluation, Event, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending, Scope,
+    ServerCheckAnswer, Shell, Store, Survey, Timestamp,
 };
 use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_sync::plan::{Plan, TreeDigest};

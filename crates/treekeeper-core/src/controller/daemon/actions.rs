@@ -2,10 +2,10 @@
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::{ClusterVersion, Revision, Zxid};
+use treekeeper_model::{ClusterVersion, Failure, Problem, Revision, Zxid};
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, Replica, create_own};
-use treekeeper_sync::operation::{Depth, Failure, Outcome, Timestamp};
+use treekeeper_sync::operation::{Depth, Outcome, Timestamp};
 use treekeeper_sync::reconciler::HealScope;
 use treekeeper_sync::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_sync::remedies::Command;
@@ -21,9 +21,9 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
 use crate::outcome::exit::Exit;
-use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
+use crate::report::problem::{other_release, stopped_later};
 use crate::status::drift::Drift;
 
 /// An action that waits for the leader.
@@ -126,7 +126,7 @@ impl<P: Process> Daemon<P> {
             });
         }
         if queued.overrides_a_later_stop(&cluster) {
-            return Err(Problem::stopped_later());
+            return Err(stopped_later());
         }
 
         let begins = AuditEntry {
@@ -252,7 +252,7 @@ pub async fn queue<C: ClusterClient>(
     // A leader of another release might drop the action. Every release obeys an abort, by the znode's name.
     if !is_abort {
         match Replica::is_leader_of_another_release(session).await {
-            Ok(true) => return Err(Problem::other_release(stored.request.action, section)),
+            Ok(true) => return Err(other_release(stored.request.action, section)),
             // An unreadable election must not block a rollback.
             Err(error) if !C::is_denied(&error) => return Err(Problem::from(error)),
             Ok(false) | Err(_) => {}

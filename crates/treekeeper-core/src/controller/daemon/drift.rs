@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::{OnDrift, ZnodePath};
+use treekeeper_model::{OnDrift, Problem, ZnodePath};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};
@@ -19,7 +19,6 @@ use crate::controller::connection::{ClusterClient, Connection, WatchError, Watch
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
-use crate::problem::Problem;
 use crate::report::ending::ended;
 use crate::report::status::HEAL_WITHHELD;
 use crate::status::drift::{Compared, Drift, UnknownDrift};

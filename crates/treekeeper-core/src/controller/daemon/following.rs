@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Problem, Revision};
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::{Event, Role};
@@ -16,7 +16,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
-use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
 use crate::status::StatusInputs;
 

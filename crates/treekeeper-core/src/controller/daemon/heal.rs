@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
 use treekeeper_sync::plan::{Change, DriftFingerprint, Plan};
@@ -18,7 +18,6 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::controller::store::records;
 use crate::outcome::reasons;
-use crate::problem::Problem;
 use crate::report::ending;
 use crate::status::drift::Compared;
 use crate::status::reading::ReadingWithDrift;

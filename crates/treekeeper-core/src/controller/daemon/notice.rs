@@ -1,10 +1,9 @@
 //! The events that a daemon logs.
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Problem, Revision};
 use treekeeper_sync::operation::{Event, Receipt};
 use treekeeper_sync::reconciler::Role;
 
-use crate::problem::Problem;
 use crate::promotion::{Verdict, Wait};
 use crate::report::audit::AuditEntry;
 use crate::status::drift::Drift;

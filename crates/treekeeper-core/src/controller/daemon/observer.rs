@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join3};
-use treekeeper_model::{utc, whole_seconds};
+use treekeeper_model::{Problem, utc, whole_seconds};
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Work;
@@ -21,7 +21,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
-use crate::problem::Problem;
 use crate::status::drift::{Drift, UnknownDrift};
 use crate::status::reading::ReadingWithDrift;
 use crate::status::{Busy, StatusInputs};

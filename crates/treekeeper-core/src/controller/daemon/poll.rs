@@ -4,10 +4,10 @@ use std::future::pending;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::{self, Failure, Mode, Outcome, Receipt};
+use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
 use treekeeper_sync::reconciler::{Ending, Event, Moment};
 use treekeeper_sync::remedies::Command;
 
@@ -20,7 +20,6 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
 use crate::controller::source::overdue_fetch;
-use crate::problem::Problem;
 use crate::report::ending;
 use crate::status::Attempt;
 

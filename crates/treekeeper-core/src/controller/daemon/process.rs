@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::{Revision, ZnodePath};
+use treekeeper_model::{Problem, Revision, ZnodePath};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::reconciler::{Ending, Role, Schedule, Work};
 
@@ -12,7 +12,6 @@ use super::refresh::Refreshes;
 use crate::controller::membership::Membership;
 use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
-use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
 use crate::status::StatusInputs;
 use crate::status::reading::ReadingWithDrift;

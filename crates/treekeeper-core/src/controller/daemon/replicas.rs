@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use futures_util::future::join;
-use treekeeper_model::Zxid;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::pauses::{Hold, Pause};
-use treekeeper_model::utc;
+use treekeeper_model::{Failure, Problem, Zxid, utc};
 use treekeeper_sync::exchange::Found;
 use treekeeper_sync::exchange::{Client, Elected};
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::requests::Request;
 use treekeeper_sync::reconciler::{Event, Holds, Moment, Role};
 
@@ -18,7 +17,6 @@ use super::process::{Process, Progress, SessionOf};
 use super::{Daemon, Notice};
 use crate::controller::runtime::Runtime;
 use crate::observation::ReadingWithRecords;
-use crate::problem::Problem;
 
 /// How long unreadable pauses hold the daemon. Every read renews or ends the hold, so it only has to outlast a poll.
 const UNREADABLE_HOLD: Duration = Duration::from_secs(365 * 24 * 3600);

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::Problem;
+
 use super::process::{Process, Settings};
+use super::publisher::StatusPublisher;
 use crate::controller::connection::Connection;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::controller::store::ledger;
-use crate::problem::Problem;
 use crate::promotion::{Facts, Ledger, Member, Rejection, StageRecord};
-
-use super::publisher::StatusPublisher;
 
 /// The shortest time between two steps.
 const PAUSE: Duration = Duration::from_millis(50);

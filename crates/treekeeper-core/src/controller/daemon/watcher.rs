@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use treekeeper_model::Problem;
+
 use super::notice::Notice;
 use super::process::{CancelOf, ConnectionOf, Process, Settings};
 use crate::controller::connection::Connection;
@@ -11,7 +13,6 @@ use crate::controller::service::Service;
 use crate::controller::signal::{Receiver, Signal};
 use crate::controller::steps::Steps;
 use crate::controller::watch::{CheckTimer, Watch};
-use crate::problem::Problem;
 
 /// The pause after a step that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);

@@ -3,6 +3,7 @@
 use std::future::pending;
 use std::sync::Arc;
 
+use treekeeper_model::Problem;
 use treekeeper_sync::exchange::Client as _;
 use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::exchange::agent::first;
@@ -22,7 +23,6 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
 use crate::observation::ReadingWithRecords;
-use crate::problem::Problem;
 use crate::status::ClusterStatus;
 use crate::status::drift::Compared;
 use crate::status::reading::ReadingWithDrift;

@@ -10,10 +10,10 @@ mod skipped;
 
 use std::time::Duration;
 
-use treekeeper_model::ClusterVersion;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
 use treekeeper_model::history::Kind;
+use treekeeper_model::{ClusterVersion, Problem};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 
@@ -21,7 +21,6 @@ use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::service::{Cancel, Round, Service, Session};
 use super::store::{follow_ups, ledger};
-use crate::problem::Problem;
 use crate::promotion::Ledger;
 
 pub use results::{commit_of, drop_owed};

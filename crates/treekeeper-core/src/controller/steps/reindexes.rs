@@ -1,8 +1,8 @@
 //! The check of the owed reindexes. It needs no claim: a result is stored only if its record has not changed.
 
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
-use treekeeper_model::printable;
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::solr::{DueReindex, ReindexTerms};
 
@@ -11,7 +11,6 @@ use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::{follow_ups, ledger};
-use crate::problem::Problem;
 
 impl<S: Service> Steps<'_, S> {
     /// Counts the old documents of each collection, and ends the reindexes that are done.

@@ -1,5 +1,6 @@
 //! The reload of the Solr replicas that an earlier reload has skipped. It needs no claim: a second one does no harm.
 
+use treekeeper_model::Problem;
 use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::skipped::{CatchUpFailure, SkippedReplicas};
 use treekeeper_sync::operation::{Depth, Receipt};
@@ -10,7 +11,6 @@ use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::follow_ups;
-use crate::problem::Problem;
 
 impl<S: Service> Steps<'_, S> {
     /// Runs [`Steps::catch_up`], unless its last failure is too recent. Returns `None` if no replica is skipped.

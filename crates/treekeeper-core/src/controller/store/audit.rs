@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::code::Code;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 use treekeeper_sync::exchange::{ReadNode, append_audit, read_audit};
 use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 
 use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
-use crate::problem::Problem;
 use crate::report::audit::{AuditEntry, AuditReport};
 use crate::report::conclusion::ActionState;
 

@@ -5,12 +5,11 @@ use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use treekeeper_model::reindex::{REINDEX_PATH, Reindexes};
 use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
-use treekeeper_model::{Observed, RecordFault};
+use treekeeper_model::{Observed, Problem, RecordFault};
 use treekeeper_sync::exchange::{Kind, Mode, ReadNode, update_own};
 
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::problem::Problem;
 
 /// Reads the follow-ups of a cluster. If an ACL denies them, they are unreadable.
 ///

@@ -1,6 +1,7 @@
 //! Reads and writes of a cluster's ledger, which holds its verdicts and approvals.
 
-use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::Problem;
+use treekeeper_model::cluster::{ClusterReading, LEDGER_PATH};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH};
 use treekeeper_sync::exchange::update_own;
 use treekeeper_sync::operation::Depth;
@@ -8,8 +9,7 @@ use treekeeper_sync::operation::Depth;
 use super::{follow_ups, records};
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::Service;
-use crate::problem::Problem;
-use crate::promotion::{FailedChange, LEDGER_PATH, Ledger, VerdictState};
+use crate::promotion::{FailedChange, Ledger, VerdictState};
 
 /// Reads a cluster and its ledger, and writes nothing.
 ///

@@ -7,9 +7,8 @@ pub mod pauses;
 pub mod records;
 pub mod status;
 
+use treekeeper_model::Problem;
 use treekeeper_sync::exchange::UPDATE_TRIES_MAX;
-
-use crate::problem::Problem;
 
 /// Returns the error for an update that conflicted with other clients at every attempt.
 fn contended(path: &str) -> Problem {

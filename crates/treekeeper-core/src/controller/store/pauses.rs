@@ -1,11 +1,11 @@
 //! Updates of the pauses, which apply to every daemon of a cluster.
 
+use treekeeper_model::Problem;
 use treekeeper_model::pauses::{PATHS_BYTES_MAX, PAUSES_MAX, PAUSES_PATH, Pauses};
 use treekeeper_sync::exchange::{ReadNode, update_own};
 
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::problem::Problem;
 
 /// Applies `change` to the stored pauses, and returns the previous pauses.
 ///

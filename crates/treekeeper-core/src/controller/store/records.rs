@@ -4,19 +4,17 @@
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::cluster::{HEALS_PATH, LEDGER_PATH, OWN_PATH};
 use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
-use treekeeper_model::{Observed, RecordFault};
+use treekeeper_model::{Observed, Problem, RecordFault};
 use treekeeper_sync::exchange::{Found, ReadNode};
-use treekeeper_sync::reconciler::HEALS_PATH;
 use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::controller::connection::ClusterClient;
 use crate::observation::{DaemonPresence, Records};
-use crate::problem::Problem;
-use crate::promotion::{LEDGER_PATH, Ledger};
+use crate::promotion::Ledger;
 
 /// Reads the records in one request.
 ///

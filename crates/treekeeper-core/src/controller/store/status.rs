@@ -6,7 +6,7 @@ use futures_util::future::join;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{ClusterVersion, Observed, ZnodePath};
+use treekeeper_model::{ClusterVersion, Observed, Problem, ZnodePath};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
 use treekeeper_sync::operation::Depth;
 
@@ -14,7 +14,6 @@ use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
 use crate::observation::{ReadingWithRecords, Records};
-use crate::problem::Problem;
 use crate::promotion::VerdictState;
 use crate::status::drift::Compared;
 

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{ClusterVersion, Observed, Revision, Zxid};
+use treekeeper_model::{ClusterVersion, Failure, Observed, Problem, Revision, Zxid};
 use treekeeper_sync::gate::PastSync;
-use treekeeper_sync::operation::{Failure, FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 
 use self::response::ROLLBACKS_MAX;
 use super::connection::{ClusterClient, Connection};
@@ -24,7 +24,6 @@ use super::steps::Steps;
 use super::store::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::observation::DaemonPresence;
-use crate::problem::Problem;
 use crate::promotion::{CheckTimes, HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::status::drift::{Compared, Drift};
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use treekeeper_model::backup::OriginalZnode;
-use treekeeper_model::{Observed, Revision};
+use treekeeper_model::{Observed, Problem, Revision};
 use treekeeper_sync::exchange::Client;
 
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Service, Session};
-use crate::problem::Problem;
 
 /// The syncs after the target of a rollback.
 #[derive(Default)]

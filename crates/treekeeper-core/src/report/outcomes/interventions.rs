@@ -4,11 +4,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
 use treekeeper_model::{
-    ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
+    ClusterVersion, CommandLine, Failure, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
     short_version,
 };
 use treekeeper_sync::intervention::{Ending, Refusal};
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::remedies::Command;
 
 use crate::outcome::OutcomeWord;

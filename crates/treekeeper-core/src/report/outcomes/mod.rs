@@ -6,5 +6,5 @@ pub mod conclusion;
 pub mod ending;
 pub mod follow_up;
 pub mod interventions;
-mod problem;
+pub mod problem;
 pub mod summary;

@@ -1,10 +1,9 @@
 //! The messages that are printed beside a command's output. Each has a kind, and the printer chooses its style.
 
 use strum::IntoStaticStr;
-use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
+use treekeeper_model::{Failure, Phrase};
 use treekeeper_sync::action::Step;
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::remedies::{Command, sentences};
 
 /// A message, without colours or a line ending.

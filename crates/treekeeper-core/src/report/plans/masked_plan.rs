@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{HashKey, ZnodePath};
+use treekeeper_model::{Failure, HashKey, ZnodePath};
 use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
-use treekeeper_sync::operation::{Failure, Outcome, Receipt};
+use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::display::{Colour, change_lines, rest_lines, summary};
 use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
 use treekeeper_sync::plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};

@@ -2,8 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{Phrase, counted, listed, printable};
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Phrase, counted, listed, printable};
 use treekeeper_sync::remedies::REST_SHOWN_BY;
 
 use crate::report::hint::Invocation;

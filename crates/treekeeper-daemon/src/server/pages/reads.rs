@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Answer, Query};
+use treekeeper_model::Problem;
 
 use crate::server::RequestContext;
 

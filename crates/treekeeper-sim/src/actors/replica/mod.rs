@@ -20,9 +20,8 @@ use treekeeper_core::controller::{LastState, Membership, Promoter, Runtime, Sour
 use treekeeper_core::notification::Outbox;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::status::ClusterStatus;
-use treekeeper_model::{OnDrift, Revision};
+use treekeeper_model::{Failure, OnDrift, Revision};
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::Schedule;
 
 use self::process::Process;

@@ -11,18 +11,17 @@ use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
 use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
-use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
-use treekeeper_model::{DesiredTree, GitFailure, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, Failure, GitFailure, Intent, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};
-use treekeeper_sync::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore, Timestamp};
+use treekeeper_sync::operation::{Edit, Event, Mode, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::plan::TreeDigest;
 use treekeeper_sync::remedies;
 use treekeeper_sync::solr;

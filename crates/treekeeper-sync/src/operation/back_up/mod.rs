@@ -8,6 +8,7 @@ mod writes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::Failure;
 use treekeeper_model::backup::{self, BACKUPS_PATH};
 use treekeeper_model::deleted_acls::ACLS_PATH;
 
@@ -19,7 +20,7 @@ use super::read::Reading;
 use super::run::{End, Run, Setback};
 use super::transactions::Assembler;
 use super::transactions::acl_phase::probes;
-use super::{Backup, CommitAnswer, Commitment, Event, Failure, Op, Outcome, Unsaved};
+use super::{Backup, CommitAnswer, Commitment, Event, Op, Outcome, Unsaved};
 use crate::plan::{self, Plan};
 
 /// Backs up the data that the plan overwrites, and returns the plan's transactions, which may include that backup.

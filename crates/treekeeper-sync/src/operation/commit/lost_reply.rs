@@ -1,6 +1,7 @@
 //! Recovery from lost replies: the outcome is read from the cluster, never guessed (docs/internals/protocol.md, "Lost
 //! replies").
 
+use treekeeper_model::Failure;
 use treekeeper_model::cluster::{ClusterReading, OUTCOMES_MAX, Phase};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Inspect, Retry};
@@ -9,7 +10,7 @@ use crate::operation::lock::Lock;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run, Setback};
-use crate::operation::{BarrierAnswer, EditOptions, Failure, Goal, Outcome, Receipt, planning};
+use crate::operation::{BarrierAnswer, EditOptions, Goal, Outcome, Receipt, planning};
 
 /// The outcome of this operation's transactions, according to the state.
 enum CommitOutcome {

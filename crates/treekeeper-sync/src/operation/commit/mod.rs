@@ -6,14 +6,14 @@ pub mod lost_reply;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{ZnodePath, printable};
+use treekeeper_model::{Failure, ZnodePath, printable};
 
 use super::lock::Lock;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run, Setback};
 use super::transactions::acl_phase::is_probe;
-use super::{CommitAnswer, Commitment, Denial, Failure, OpFault, Right};
+use super::{CommitAnswer, Commitment, Denial, OpFault, Right};
 use crate::gate::Blocker;
 use crate::plan::acls::AclFault;
 

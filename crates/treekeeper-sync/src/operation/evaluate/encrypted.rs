@@ -6,14 +6,14 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{
-    Bump, Ciphertext, DesiredNode, DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share,
-    Tree, printable,
+    Bump, Ciphertext, DesiredNode, DesiredTree, Failure, Ownership, OwnershipRule, RuleSource, SecretPaths,
+    Share, Tree, printable,
 };
 
 use super::{Deployment, Evaluated};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{Failure, Mode, Receipt};
+use crate::operation::{Mode, Receipt};
 use crate::plan::{Change, Plan, TreeDigest};
 
 /// The maximum number of reasons for missing plaintext that a plan lists.

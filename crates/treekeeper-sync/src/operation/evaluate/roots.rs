@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::cluster::{ClusterState, RootNames};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{RUN_TIME_ROOTS, RootScope, ZnodePath, phrase, printable, run_time_root};
+use treekeeper_model::{Failure, RUN_TIME_ROOTS, RootScope, ZnodePath, phrase, printable, run_time_root};
 
 use super::Deployment;
+use crate::operation::Receipt;
 use crate::operation::read::unusable::reserved_for_hosts;
-use crate::operation::{Failure, Receipt};
 
 impl Deployment<'_> {
     /// Returns the managed roots of the commit, for the state; `before` has them nearly always.

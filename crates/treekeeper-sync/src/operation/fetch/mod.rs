@@ -5,13 +5,13 @@ pub mod versions;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
-use treekeeper_model::{Intent, Relation, Revision};
+use treekeeper_model::{Failure, Intent, Relation, Revision};
 
 use self::versions::Versions;
 use super::read::Reading;
 use super::read::unusable::unusable_hosts;
 use super::run::{End, Run};
-use super::{CommitChoice, Event, Failure, Fetched, KnownCommits, Mode, Outcome, Scope, SyncOptions};
+use super::{CommitChoice, Event, Fetched, KnownCommits, Mode, Outcome, Scope, SyncOptions};
 use crate::gate::Target;
 
 /// The commit to deploy.

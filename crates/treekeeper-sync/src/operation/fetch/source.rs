@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use treekeeper_model::cluster::{ClusterState, Meaning};
-use treekeeper_model::{Layers, Revision, history};
+use treekeeper_model::{FailureKind, Layers, Revision, history};
 
 use super::versions::Versions;
 use crate::operation::run::{End, Run};
-use crate::operation::{FailureKind, FilesRequest, Scope, ValidFiles};
+use crate::operation::{FilesRequest, Scope, ValidFiles};
 
 impl Versions<'_> {
     /// Returns whether the commit is from another branch than the cluster has recorded.

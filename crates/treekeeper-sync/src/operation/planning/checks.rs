@@ -6,7 +6,9 @@ use std::sync::Arc;
 use treekeeper_model::cluster::{Rollout, named_canaries};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
-use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
+use treekeeper_model::{
+    DesiredTree, Failure, Intent, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable,
+};
 
 use super::{Draft, saved};
 use crate::gate::{self, Blocker, UndoneChange, Withheld};
@@ -16,7 +18,7 @@ use crate::operation::read::Reading;
 use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::run::{End, Run};
 use crate::operation::types::denial;
-use crate::operation::{Event, Failure, Mode, Receipt};
+use crate::operation::{Event, Mode, Receipt};
 use crate::plan::{self, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.

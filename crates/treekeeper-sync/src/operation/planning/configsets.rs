@@ -5,7 +5,7 @@ use std::mem::take;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::reindex::HOW_TO_REINDEX;
-use treekeeper_model::{Allowed, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{Allowed, Failure, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 
 use super::misreadings;
 use crate::gate::Blocker;
@@ -13,7 +13,7 @@ use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{Failure, Receipt, ValidFiles};
+use crate::operation::{Receipt, ValidFiles};
 use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
     BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaCheck,

@@ -5,11 +5,12 @@
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{
-    LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode_verbatim, encode, printable,
+    Failure, LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode_verbatim, encode,
+    printable,
 };
 
 use crate::operation::types::denial;
-use crate::operation::{Edit, EditOptions, Failure, Scope};
+use crate::operation::{Edit, EditOptions, Scope};
 use crate::plan::{self, Change, DiffOptions, Plan, nested_cluster_markers};
 
 /// Returns the plan of an edit.

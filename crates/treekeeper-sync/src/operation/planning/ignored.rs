@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{FailureKind, LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 
+use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::{End, Run};
-use crate::operation::{FailureKind, Receipt};
 use crate::plan::acls::FoundAcl;
 use crate::plan::{Change, Plan};
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use treekeeper_model::backup::OriginalZnode;
-use treekeeper_model::{LiveTree, SharedBytes, ZnodePath, json_object};
+use treekeeper_model::{Failure, LiveTree, SharedBytes, ZnodePath, json_object};
 
 use crate::operation::types::denial;
-use crate::operation::{Failure, Receipt, Restore, Scope};
+use crate::operation::{Receipt, Restore, Scope};
 use crate::plan::{Change, Plan};
 
 /// Returns the saved znodes and their ancestors, parents first.

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_fault, json_object, listed, merged_bytes,
-    printable,
+    DesiredTree, Failure, Intent, KeyMerge, NAMED_MAX, OnDrift, json_fault, json_object, listed,
+    merged_bytes, printable,
 };
 
+use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::operation::{Failure, Receipt};
 use crate::plan::{Change, DriftCheck, Plan};
 
 impl Deployment<'_> {

@@ -1,11 +1,12 @@
 //! The one rule for whether a sync has overtaken a read. A preview takes no lock, so another sync's writes can look
 //! like drift, or like changes that the previewed commit would make.
 
+use treekeeper_model::Failure;
 use treekeeper_model::remedy::Retry;
 
+use crate::operation::Depth;
 use crate::operation::progress::Progress;
 use crate::operation::run::{End, LastSync, Run};
-use crate::operation::{Depth, Failure};
 
 /// How often a preview is computed while other syncs overtake it.
 pub const ATTEMPTS_MAX: usize = 3;

@@ -4,13 +4,13 @@ use std::mem::take;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
-use treekeeper_model::{Intent, TargetBranch, phrase};
+use treekeeper_model::{Failure, FailureKind, Intent, TargetBranch, phrase};
 
 use super::Progress;
 use crate::operation::fetch::versions::Versions;
 use crate::operation::run::End;
 use crate::operation::types::denial;
-use crate::operation::{Backup, Denial, Failure, FailureKind, Goal, Mode, Outcome, Receipt};
+use crate::operation::{Backup, Denial, Goal, Mode, Outcome, Receipt};
 use crate::plan::Plan;
 use crate::solr::abridged;
 

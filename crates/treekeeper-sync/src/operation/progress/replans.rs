@@ -1,13 +1,13 @@
 //! The reasons for which an operation plans again, and their limit.
 
-use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
+use treekeeper_model::{Failure, FailureKind, ZnodePath};
 
 use super::Progress;
 use crate::operation::run::End;
 use crate::operation::types::stale::conflict_words;
-use crate::operation::{Failure, FailureKind, OpFault, Outcome, REPLANS_MAX, Stale};
+use crate::operation::{OpFault, Outcome, REPLANS_MAX, Stale};
 
 /// The attempts that were given up.
 #[derive(Default)]

@@ -4,9 +4,7 @@ use treekeeper_model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, 
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{Observed, quoted};
-
-use crate::operation::Failure;
+use treekeeper_model::{Failure, Observed, quoted};
 
 pub(in crate::operation) fn unusable_hosts(cluster: &ClusterReading, fault: &HostsFault) -> Failure {
     let was_synced = cluster.state.state().is_some_and(|state| state.generation > 0);

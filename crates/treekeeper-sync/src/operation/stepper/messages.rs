@@ -7,7 +7,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{
-    DesiredTree, LiveTree, Observed, Relation, Revision, SourceFile, TargetBranch, ZnodePath,
+    DesiredTree, Failure, LiveTree, Observed, Relation, Revision, SourceFile, TargetBranch, ZnodePath,
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::layer::validation::ValidationSummary;
@@ -15,8 +15,8 @@ use treekeeper_sources::treefile::Diagnostic;
 
 use crate::gate::Blocker;
 use crate::operation::{
-    Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, Failure, KnownCommits, LockAnswer,
-    Receipt, Scope, ServerCheckAnswer, Store, Survey,
+    Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, KnownCommits, LockAnswer, Receipt,
+    Scope, ServerCheckAnswer, Store, Survey,
 };
 use crate::plan::Plan;
 use crate::plan::acls::FoundAcl;

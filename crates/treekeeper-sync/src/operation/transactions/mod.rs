@@ -18,7 +18,7 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
-use treekeeper_model::{DataVersion, Text, Value, ZnodePath};
+use treekeeper_model::{DataVersion, Failure, Text, Value, ZnodePath};
 
 use self::acl_phase::{Steps, probe_ops};
 use super::evaluate::{Deployment, Subject};
@@ -27,7 +27,7 @@ use super::planning::CheckedPlan;
 use super::progress::Progress;
 use super::read::Reading;
 use super::types::commitment::fence;
-use super::{Commitment, Failure, Op, Operation, Timestamp, Transaction};
+use super::{Commitment, Op, Operation, Timestamp, Transaction};
 use crate::gate::Policy;
 use crate::plan::{self, Plan};
 

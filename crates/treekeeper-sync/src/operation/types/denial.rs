@@ -6,9 +6,7 @@ use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{ZnodePath, listed, printable};
-
-use crate::operation::Failure;
+use treekeeper_model::{Failure, ZnodePath, listed, printable};
 
 /// A permission that an ACL may deny at a znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,6 @@
 pub mod answer;
 pub mod commitment;
 pub mod denial;
-pub mod failure;
 pub mod held;
 pub mod hooks;
 pub mod known;

@@ -11,13 +11,14 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid, printable,
+    AllowKind, Allowed, ClusterVersion, Failure, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
+    printable,
 };
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
 use crate::gate::Blocker;
-use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
+use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
 use crate::solr::{NeededReload, SchemaFinding};

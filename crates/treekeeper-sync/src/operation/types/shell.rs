@@ -6,13 +6,13 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{LiveTree, Observed, Relation, Revision, ZnodePath};
+use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 
 use crate::gate::Blocker;
 use crate::operation::{
-    AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Failure,
-    Fetched, KnownCommits, LineageQuery, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
+    AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Fetched,
+    KnownCommits, LineageQuery, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
 };
 use crate::plan::acls::FoundAcl;
 use crate::plan::{Plan, TreeDigest};

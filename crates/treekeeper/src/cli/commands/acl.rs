@@ -1,7 +1,6 @@
 //! `acl audit` and `acl harden`: the exposure of the live tree, and the ACLs of treekeeper's own znodes.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::operate::harden::{Hardener, failure};
@@ -9,6 +8,7 @@ use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_model::Problem;
 
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

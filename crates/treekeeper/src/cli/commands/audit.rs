@@ -1,9 +1,9 @@
 //! `audit`: the audit log, with each action's author, time, reason and outcome.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

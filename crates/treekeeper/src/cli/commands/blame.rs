@@ -1,10 +1,10 @@
 //! `blame`: the file, line and commit behind a znode or property.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::Problem;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

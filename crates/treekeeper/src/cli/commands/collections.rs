@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use clap::Args;
 use treekeeper_app::actor::actor;
+use treekeeper_app::duration;
 use treekeeper_app::inspect::inventory::{self, Inventory};
 use treekeeper_app::operate::create::{Creation, settled_cluster};
 use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_app::settings::Settings;
-use treekeeper_app::{Problem, duration};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_model::code::Code;
-use treekeeper_model::counted;
+use treekeeper_model::{Problem, counted};
 use treekeeper_sync::solr::DeclaredCollection;
 
 use crate::cli::global::Global;

@@ -6,9 +6,8 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_model::shell_word;
+use treekeeper_model::{Problem, shell_word};
 
 #[cfg(feature = "serve")]
 use crate::cli::demo::dashboard::Dashboard;

@@ -14,11 +14,11 @@ use memkeeper::{Exposure, Server, ServerOptions};
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::authoring::validate::TreeFiles;
+use treekeeper_app::git;
 use treekeeper_app::settings::Settings;
-use treekeeper_app::{Problem, git};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
-use treekeeper_model::{DesiredTree, printable, quoted};
+use treekeeper_model::{DesiredTree, Problem, printable, quoted};
 
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;

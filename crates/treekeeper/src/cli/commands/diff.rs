@@ -3,10 +3,10 @@
 //! It plans that commit again, with the same function as `plan`, `status` and `sync`.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Query, View};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::Problem;
 
 use crate::cli::client::show_with;
 use crate::cli::global::Global;

@@ -1,14 +1,14 @@
 //! `doctor`: checks the prerequisites of a sync, and suggests fixes.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::doctor::{DoctorOptions, repository, zookeeper};
 use treekeeper_app::promotion::health_check;
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
 use treekeeper_core::report::reply::Reply;
-use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_model::{Failure, Problem};
+use treekeeper_sync::operation::Timestamp;
 
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

@@ -3,11 +3,10 @@
 //! The texts and their layout are in the core.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_core::explain;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 
 use crate::cli::fold;
 use crate::cli::global::Global;

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
 use treekeeper_app::authoring::init::recognized_applications;
 use treekeeper_app::authoring::{export_files as files, export_secrets};
@@ -30,7 +29,7 @@ use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
-    KeyOrder, Layout, NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
+    KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_sources::treefile::{Exported, LeftOut, PrintOptions, statements};

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::duration;
 use treekeeper_app::promotion::wait::for_stage;
 use treekeeper_app::remote::parsed;
 use treekeeper_app::service::fleet;
-use treekeeper_app::{Problem, duration};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
-use treekeeper_model::{Revision, listed, printable, quoted};
+use treekeeper_model::{Problem, Revision, listed, printable, quoted};
 
 use crate::cli::global::Global;
 use crate::cli::in_clone::{self, Clusters, Completed, Purpose};

@@ -3,14 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::format::{self, CheckedFile, FormatResult, check_files};
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{Line, diagnostics};
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{counted, printable};
+use treekeeper_model::{Problem, counted, printable};
 use treekeeper_sources::treefile::{self, Diagnostic};
 
 use crate::cli::global::Global;

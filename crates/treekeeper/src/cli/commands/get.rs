@@ -3,13 +3,12 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::inspect::{data, properties};
 use treekeeper_app::session::on_session;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::absolute;
-use treekeeper_model::write_json;
+use treekeeper_model::{Problem, write_json};
 
 use crate::cli::global::Global;
 use crate::cli::reply;

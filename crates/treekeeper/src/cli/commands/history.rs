@@ -1,9 +1,9 @@
 //! `history`: the last deployments, newest first, or the changes of one deployment.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Query, View};
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

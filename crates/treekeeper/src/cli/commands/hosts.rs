@@ -1,9 +1,9 @@
 //! `hosts`: lists the present and the missing hosts; `drain` and `remove` take a host out of service.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, DrainBody, HostBody};
 
 use crate::cli::action::ActionArgs;

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::clone_repository::{Access, RecordedCluster};
 use treekeeper_app::authoring::export_files::acl_sections;
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
@@ -18,7 +17,7 @@ use treekeeper_core::adoption::{
 };
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
-use treekeeper_model::{RESERVED_ROOTS, ZnodePath, counted, printable};
+use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, counted, printable};
 use treekeeper_sync::solr::is_essential;
 
 use crate::cli::global::Global;

@@ -1,9 +1,9 @@
 //! `ln`: sets a symbolic link.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::link;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 
 use crate::cli::edit::change;
 use crate::cli::flags::EditArgs;

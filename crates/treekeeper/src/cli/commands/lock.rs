@@ -1,9 +1,9 @@
 //! `lock show` and `lock break`: list the holder and the waiters of the cluster lock, or remove a stale candidate.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, LockBody};
 
 use crate::cli::action::ActionArgs;

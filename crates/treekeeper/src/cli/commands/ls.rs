@@ -3,12 +3,11 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::inspect::children;
 use treekeeper_app::session::on_session;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::live_path;
-use treekeeper_model::printable;
+use treekeeper_model::{Problem, printable};
 
 use crate::cli::global::Global;
 use crate::cli::reply;

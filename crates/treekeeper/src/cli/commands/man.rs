@@ -7,9 +7,8 @@ use clap::{Args, Command};
 use clap_mangen::Man;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_model::{counted, printable};
+use treekeeper_model::{Problem, counted, printable};
 
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};

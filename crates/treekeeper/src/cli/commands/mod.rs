@@ -55,8 +55,8 @@ pub mod unpin;
 pub mod validate;
 
 use clap::Subcommand;
-use treekeeper_app::Problem;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 
 use crate::cli::global::Global;
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 use clap::Args;
 use treekeeper_app::service::{Format, Query, View};
 use treekeeper_app::session::on_session;
-use treekeeper_app::{Problem, duration, zk};
+use treekeeper_app::{duration, zk};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::MonitorReport;
 #[cfg(feature = "agent")]
 use treekeeper_daemon::agent::wrong_file;
+use treekeeper_model::Problem;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
 use treekeeper_sync::operation::{Depth, Timestamp};
@@ -70,7 +71,9 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
             },
         ) {
             // An unreachable daemon is critical, like an unreachable ZooKeeper.
-            Err(problem) if options.server.is_set() && problem.kind != treekeeper_app::Kind::Usage => {
+            Err(problem)
+                if options.server.is_set() && problem.kind != treekeeper_model::problem::Kind::Usage =>
+            {
                 Finding::unknown(problem.message())
             }
             shown => return shown,

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::files::source_file::{rules_for, source_file};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::reply::{Nothing, Reply};
+use treekeeper_model::Problem;
 use treekeeper_sources::treefile;
 
 use crate::cli::global::Global;

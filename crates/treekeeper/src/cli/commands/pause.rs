@@ -1,12 +1,11 @@
 //! `pause`: suspends host deploys, or automatic syncs or self-healing until a given time.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::duration::until;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::utc;
+use treekeeper_model::{Problem, utc};
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd};
 use treekeeper_sync::operation::Timestamp;
 

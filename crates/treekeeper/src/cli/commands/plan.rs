@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::review::{Review, ReviewRequest};
 use treekeeper_app::authoring::worktree::Worktree;
 use treekeeper_app::deploy::snapshot;
@@ -13,7 +12,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_model::phrase;
+use treekeeper_model::{Problem, phrase};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::snapshot::Snapshot;
 

@@ -1,10 +1,10 @@
 //! `restore`: restores the znodes that an operation overwrote, from its backup.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Preview, Query};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, RestoreBody};
 
 use crate::cli::action::ActionArgs;

@@ -1,9 +1,9 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::Problem;
 use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody};
 

@@ -1,10 +1,10 @@
 //! `rollback`: goes back to an earlier commit and pins the cluster there.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Preview, Query};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, Deployer, RollbackBody};
 
 use crate::cli::action::ActionArgs;

@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::config::{MetricsKey, ServeKeys};
 use treekeeper_app::operate::retire;
 use treekeeper_app::session::on_writing_session;
@@ -14,6 +13,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
 use treekeeper_daemon::supervisor::Notice;
+use treekeeper_model::Problem;
 use treekeeper_sync::reconciler::{Drift, Syncing};
 
 use crate::cli::daemon_log::DaemonLog;

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::{settable, setting};
 use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::files::text_file::read_at_most;
@@ -12,6 +11,7 @@ use treekeeper_app::inspect::resolve;
 use treekeeper_app::session::on_session;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::absolute;
+use treekeeper_model::Problem;
 
 use crate::cli::edit::{change, replace};
 use crate::cli::flags::EditArgs;

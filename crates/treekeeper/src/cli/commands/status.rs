@@ -1,9 +1,9 @@
 //! `status`: the sync status and the health, then versions, hosts and the lock.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Query, View};
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

@@ -1,10 +1,10 @@
 //! `sync`: makes the live tree match the newest commit.
 
 use clap::Args;
-use treekeeper_app::Problem;
 use treekeeper_app::service::{Preview, Query, SyncPreview};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::Problem;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};
 
 use crate::cli::action::Reason;

@@ -1,9 +1,9 @@
 //! `token new`: creates an access token for the daemon.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::Problem;
 use treekeeper_app::settings::tokens;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::Problem;
 use treekeeper_sync::access::{Role, TokenHolder};
 
 use crate::cli::flags::choice;

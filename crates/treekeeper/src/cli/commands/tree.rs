@@ -3,7 +3,6 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::Problem;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
 use treekeeper_core::outcome::OutcomeWord;
@@ -11,8 +10,8 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::counted;
 use treekeeper_model::remedy::Fix;
+use treekeeper_model::{Problem, counted};
 use treekeeper_sources::treefile::PrintOptions;
 
 use crate::cli::global::Global;

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use treekeeper_app::Problem;
 use treekeeper_app::authoring::validate::TreeFiles;
 use treekeeper_app::authoring::worktree;
 use treekeeper_app::settings::Settings;
@@ -11,7 +10,7 @@ use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{diagnostics, sarif};
-use treekeeper_model::{CommandLine, NAMED_MAX, listed};
+use treekeeper_model::{CommandLine, NAMED_MAX, Problem, listed};
 use treekeeper_sources::treefile::Label;
 
 use crate::cli::global::Global;

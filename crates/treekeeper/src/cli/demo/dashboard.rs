@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_app::session::on_session;
-use treekeeper_app::{Problem, zk};
+use treekeeper_app::zk;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
-use treekeeper_model::{Text, Value, ZnodePath, utc};
+use treekeeper_model::{Problem, Text, Value, ZnodePath, utc};
 use treekeeper_sync::exchange::remember_host;
 
 use super::stage::DemoEnvironment;

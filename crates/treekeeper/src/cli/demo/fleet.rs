@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
+use treekeeper_app::config;
 use treekeeper_app::session::on_session;
-use treekeeper_app::{Problem, config};
+use treekeeper_model::Problem;
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 
 use super::stage::{DemoEnvironment, write};

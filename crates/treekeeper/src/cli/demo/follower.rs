@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
-use treekeeper_app::Problem;
+use treekeeper_model::Problem;
 
 use crate::cli::interrupt::{Interrupted, Interrupts};
 

@@ -9,7 +9,6 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use treekeeper_app::Problem;
 use treekeeper_app::config::{self, Environment, Overrides};
 use treekeeper_app::git::GitError;
 use treekeeper_app::session::on_session;
@@ -17,7 +16,7 @@ use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::{self, Playground, SessionOptions};
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{printable, shell_word};
+use treekeeper_model::{Problem, printable, shell_word};
 use treekeeper_sync::operation::Depth;
 
 use super::follower::DemoDaemon;

@@ -9,10 +9,9 @@ use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use sha2::{Digest, Sha256};
-use treekeeper_app::Problem;
 use treekeeper_app::promotion::grant::{reindex_note, warnings};
 use treekeeper_app::service::{Answer, new_action_id};
-use treekeeper_model::{CommandLine, Phrase, Revision, hex, phrase, shell_word};
+use treekeeper_model::{CommandLine, Phrase, Problem, Revision, hex, phrase, shell_word};
 use treekeeper_sync::action::{Action, ActionKind, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
 

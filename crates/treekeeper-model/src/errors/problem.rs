@@ -3,10 +3,9 @@
 use std::error::Error;
 use std::fmt;
 
-use treekeeper_model::code::Code;
-use treekeeper_model::remedy::Remedy;
-use treekeeper_model::{Phrase, phrase};
-use treekeeper_sync::operation::Failure;
+use crate::code::Code;
+use crate::remedy::Remedy;
+use crate::{Failure, Phrase, phrase};
 
 /// The kind of a problem, which determines a command's exit code or a response's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +32,7 @@ pub enum Kind {
 #[derive(Clone, Debug)]
 pub struct Problem {
     pub kind: Kind,
-    pub(crate) failure: Failure,
+    failure: Failure,
 }
 
 impl Problem {

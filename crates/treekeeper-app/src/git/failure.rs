@@ -1,9 +1,8 @@
 //! Converts git errors into operation failures.
 
-use treekeeper_model::{phrase, printable};
-use treekeeper_sync::operation::Failure;
+use treekeeper_model::{Failure, Problem, phrase, printable};
 
-use crate::git::GitError;
+use super::GitError;
 
 /// Converts a git error into an operation failure, with its code, hint and causes.
 pub fn failure(error: GitError) -> Failure {
@@ -22,4 +21,26 @@ pub fn failure(error: GitError) -> Failure {
         None => failure,
     };
     failure.with_cause(error)
+}
+
+impl From<GitError> for Problem {
+    fn from(error: GitError) -> Problem {
+        failure(error).into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::error::Error;
+
+    use super::*;
+
+    #[test]
+    fn problem_keeps_the_git_error_as_its_source() {
+        let problem = Problem::from(GitError::GitMissing);
+        let cause = problem
+            .source()
+            .and_then(|cause| cause.downcast_ref::<GitError>());
+        assert!(matches!(cause, Some(GitError::GitMissing)), "{problem:?}");
+    }
 }

@@ -4,9 +4,9 @@ use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
-use treekeeper_model::Phrase;
-use treekeeper_model::code::Code;
-use treekeeper_model::remedy::Remedy;
+use crate::Phrase;
+use crate::code::Code;
+use crate::remedy::Remedy;
 
 /// The kind of failure that ended an operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -20,7 +20,7 @@ pub use commit::branch::{BranchChoice, GitFailure, Relation, TargetBranch};
 pub use commit::desired::{
     DesiredNode, DesiredTree, MountWarnings, Mounted, MountedDirectory, Part, RootScope, SkippedFile,
 };
-pub use commit::file_finding::{Affected, FileFinding, Fingerprint};
+pub use commit::file_finding::{Affected, ContentFault, FileFinding, Fingerprint};
 pub use commit::source_file::SourceFile;
 pub use commit::tree_digest::TreeDigest;
 pub use errors::failure::{Failure, FailureKind};
@@ -71,5 +71,5 @@ pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
 pub use znodes::shared_json::{JsonRule, OwnedKeys, json_fault, json_object};
 pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
-pub use znodes::{acl, links, protect};
+pub use znodes::{acl, links, protect, sequential};
 pub use znodes::{dubbo, spring};

@@ -9,8 +9,9 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
-use strum::{IntoStaticStr, VariantArray};
 use treekeeper_model::{from_hex, hex, hmac};
+
+use crate::action::Role;
 
 /// The prefix of every token, so that people and secret scanners recognise it.
 pub const PREFIX: &str = "tk_";
@@ -22,42 +23,6 @@ const STAGES: &str = "stages=";
 
 /// The longest name of a holder.
 const NAME_BYTES_MAX: usize = 64;
-
-/// The permission level of a token's holder: each role includes the roles before it.
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Serialize,
-    serde::Deserialize,
-    JsonSchema,
-    IntoStaticStr,
-    VariantArray,
-)]
-#[serde(rename_all = "lowercase")]
-#[strum(serialize_all = "lowercase", const_into_str)]
-pub enum Role {
-    /// Read everything but secrets.
-    Viewer,
-    /// Also sync, pause, stop, abort and approve.
-    Operator,
-    /// Also lift a stop, roll back, unpin, promote, and override refusals.
-    Admin,
-}
-
-impl Role {
-    /// Returns the role with this name.
-    pub fn named(name: &str) -> Option<Role> {
-        Role::VARIANTS
-            .iter()
-            .copied()
-            .find(|role| role.into_str() == name)
-    }
-}
 
 /// The owner of a token, with their roles.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -341,6 +306,8 @@ fn check_name(name: &str) -> Result<(), TokenFileError> {
 
 #[cfg(test)]
 mod tests {
+    use strum::VariantArray;
+
     use super::*;
 
     fn holder(name: &str, role: Role) -> TokenHolder {

@@ -291,7 +291,9 @@ impl TreeFiles {
         let mut warnings = checks.content_warnings(desired, &rules.secret_names);
         warnings.retain(|warning| !findings.iter().any(|error| warning.repeats(error)));
         findings.extend(warnings);
-        findings.extend(solr::contradictions(desired, &rules.secret_names));
+        for fault in solr::contradictions(desired) {
+            findings.push(Finding::of_fault(&fault, &rules.secret_names));
+        }
 
         // The findings name znodes, while a diagnostic must point into a file.
         let sources = Sources {

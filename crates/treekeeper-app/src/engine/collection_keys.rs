@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use toml::Spanned;
+use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_sources::treefile::{Diagnostic, Label};
 use treekeeper_sync::solr::DeclaredCollection;
@@ -58,8 +59,14 @@ impl Collections {
 
     /// Warns of the configsets and schemas that the repository lacks.
     pub fn warnings(&self, desired: &DesiredTree) -> impl Iterator<Item = Diagnostic> {
-        self.0
-            .values()
-            .filter_map(|(collection, label)| collection.warning(desired, label))
+        self.0.values().filter_map(|(collection, label)| {
+            Some(Diagnostic {
+                code: Code::MISSING_CONFIGSET,
+                message: collection.warning(desired)?,
+                primary: label.clone(),
+                secondary: None,
+                help: None,
+            })
+        })
     }
 }

@@ -10,7 +10,8 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, NAMED_MAX, Problem, Reason, Revision, counted, listed, phrase, quoted};
+use treekeeper_model::secrets::masked_reason;
+use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 
@@ -62,7 +63,7 @@ impl UnresolvedCommitRequest<'_> {
             stage,
             commit: commit_named(facts, self.commit)?,
             by: by.to_owned(),
-            reason: reason.map(Reason::new),
+            reason: reason.map(masked_reason),
         })
     }
 }

@@ -18,9 +18,8 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, phrase, printable, quoted};
-use treekeeper_sync::access::is_fleet_name;
-use treekeeper_sync::access::{ROLE_HEADER, Role};
-use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::access::{ROLE_HEADER, is_fleet_name};
+use treekeeper_sync::action::{ActionRequest, Role};
 
 use super::config::read_text;
 use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};

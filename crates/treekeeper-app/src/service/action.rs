@@ -16,7 +16,8 @@ use treekeeper_core::status::next;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, Intent, Problem, Reason};
+use treekeeper_model::secrets::masked_reason;
+use treekeeper_model::{Failure, Intent, Problem};
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
     SyncBody,
@@ -81,7 +82,7 @@ impl ClusterService {
         ActionRequest {
             action,
             by: self.actor.clone(),
-            reason: reason.as_deref().map(Reason::new),
+            reason: reason.as_deref().map(masked_reason),
             reviewed: None,
         }
     }

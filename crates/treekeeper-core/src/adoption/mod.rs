@@ -22,7 +22,7 @@ pub use first_mounts::first_mounts;
 pub use formats::{EXCLUDED_MAX, FormatRule};
 pub use repository::{ATTRIBUTES, Destination, Repository, repository};
 pub use root::{AdoptedSubtree, Adopter, AdoptionDepth, ExistingDirectory, Form, Secret, unsearched_files};
-pub use settings::{Additions, NEW_SETTINGS, ignore_entry, mount_section};
+pub use settings::{Additions, NEW_SETTINGS, mount_section};
 pub use survey::{Survey, SurveyResult};
 
 use treekeeper_model::{ZnodePath, printable};

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
+use treekeeper_model::sequential::{sequence_glob, sequence_prefix};
 use treekeeper_model::{
     KeyOrder, Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo,
     json_layout, printable, spring, survives_as_properties,
@@ -16,9 +17,6 @@ use treekeeper_sync::solr::layout;
 use super::applications::is_traefik;
 use super::survey::Candidate;
 use super::{FormatRule, SkipKind, Skipped, Survey, System, formats, key_values, unknown};
-
-/// ZooKeeper appends this many digits to the name of a sequential znode.
-const SEQUENCE_DIGITS: usize = 10;
 
 /// How a subtree is kept in the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -265,20 +263,6 @@ fn check_has_values(tree: &LiveTree, top: NodeId, system: System) -> Result<(), 
         return Err(Skipped::new(&path, "the subtree is empty"));
     }
     Ok(())
-}
-
-/// Returns the name of a sequential znode without its counter.
-fn sequence_prefix(name: &str) -> Option<&str> {
-    let (prefix, counter) = name.split_at_checked(name.len().checked_sub(SEQUENCE_DIGITS)?)?;
-    // A counter starts at zero, unlike a date or a phone number.
-    (counter.starts_with('0') && counter.bytes().all(|byte| byte.is_ascii_digit())).then_some(prefix)
-}
-
-/// Returns the glob of a sequential znode and its siblings. ZooKeeper pads the numbers with zeros, so it also covers
-/// future ones.
-pub(super) fn sequence_glob(path: &ZnodePath) -> Option<ZnodePath> {
-    let prefix = sequence_prefix(path.name())?;
-    Some(path.parent()?.join(&format!("{prefix}0*")))
 }
 
 impl AdoptedSubtree {

@@ -7,7 +7,7 @@ use treekeeper_model::dubbo::RuleKind;
 use treekeeper_model::{Layout, ZnodePath, json_object, printable};
 
 use super::existing::allows_directory_files;
-use super::root::{AdoptedSubtree, sequence_glob};
+use super::root::AdoptedSubtree;
 use super::uptake;
 
 /// The start of a new repository file.
@@ -107,11 +107,6 @@ pub fn mount_section(at: &ZnodePath, from: &str, layout: Layout) -> String {
     let from = quoted(from);
     let layout = quoted(layout.into_str());
     format!("[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n")
-}
-
-/// Returns the item of `ignore` that leaves a znode to an application, with its successors if it is sequential.
-pub fn ignore_entry(path: &ZnodePath) -> String {
-    quoted(sequence_glob(path).as_ref().unwrap_or(path).as_str())
 }
 
 /// Returns the file of the schema for a kind of Dubbo's rules.

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use treekeeper_model::pauses::{Hold, Pause, RESTORED};
-use treekeeper_model::{Problem, Reason, ZnodePath, utc};
+use treekeeper_model::secrets::masked_reason;
+use treekeeper_model::{Problem, ZnodePath, utc};
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
 use super::connection::{ClusterClient, Connection};
@@ -31,7 +32,7 @@ pub async fn run<S: Service>(
     let pause = Pause {
         hold: Hold::Heal { path: None, until },
         by: service.rules().actor,
-        reason: Some(Reason::new(&format!("{RESTORED}{}", restore.number))),
+        reason: Some(masked_reason(&format!("{RESTORED}{}", restore.number))),
         at,
     };
     let paths: Vec<ZnodePath> = restore.znodes.iter().map(|znode| znode.path.clone()).collect();

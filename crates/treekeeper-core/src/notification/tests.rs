@@ -4,6 +4,7 @@ use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
 };
 use treekeeper_model::follow_up::StepFailure;
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
@@ -43,7 +44,7 @@ fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
 /// A cluster that the host `a` has stopped, because `NEW` failed there.
 fn stopped_by_host(hosts: Vec<Host>) -> StatusInputs {
     let stop = StopNote {
-        reason: Some(treekeeper_model::Reason::new("disk full")),
+        reason: Some(masked_reason("disk full")),
         by: "a".to_owned(),
         at: now().to_string(),
         replaced: Some(format!("\"{NEW}\"")),

@@ -22,11 +22,11 @@ use treekeeper_model::{
     SourceFile, TargetBranch, Text, Value, ZnodePath,
 };
 use treekeeper_sources::document::Format;
-use treekeeper_sources::layer::validation::{Checks, Rule, Sources, wildcard_warning};
+use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
 use treekeeper_sources::layer::{
     LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,
 };
-use treekeeper_sources::treefile::{Label, ParseLimits, parse, warnings};
+use treekeeper_sources::treefile::{Diagnostic, Label, ParseLimits, parse, warnings};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 use treekeeper_sync::operation::{OpFault, Refusal, Stale};
 use treekeeper_sync::plan::saved::{SavedFault, StaleItem};
@@ -171,13 +171,20 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
                 read: &mut |_| None,
             };
             let mut findings = checks.content_warnings(&desired, SecretNames::built_in());
-            findings.extend(treekeeper_sync::solr::contradictions(
-                &desired,
-                SecretNames::built_in(),
-            ));
+            for fault in treekeeper_sync::solr::contradictions(&desired) {
+                findings.push(Finding::of_fault(&fault, SecretNames::built_in()));
+            }
             found.extend(files.diagnostics(findings));
             found.extend(checks.idle(&desired));
-            found.extend(collection.and_then(|(declared, label)| declared.warning(&desired, &label)));
+            found.extend(collection.and_then(|(declared, label)| {
+                Some(Diagnostic {
+                    code: Code::MISSING_CONFIGSET,
+                    message: declared.warning(&desired)?,
+                    primary: label,
+                    secondary: None,
+                    help: None,
+                })
+            }));
             found.extend(
                 ignored
                     .iter()

@@ -20,8 +20,8 @@ use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
-use treekeeper_sync::access::{Role, judge};
-use treekeeper_sync::action::PathText;
+use treekeeper_sync::access::judge;
+use treekeeper_sync::action::{PathText, Role};
 use treekeeper_sync::plan::Style;
 
 use super::form::fields;

@@ -25,8 +25,8 @@ use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, Revision};
-use treekeeper_sync::access::{AccessDenial, Role, judge};
-use treekeeper_sync::action::{ActionKind, ActionRequest};
+use treekeeper_sync::access::{AccessDenial, judge};
+use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Caller;

@@ -16,7 +16,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::Retry;
-use treekeeper_sync::access::{AccessDenial, PREFIX, ROLE_HEADER, Role, TokenHash, TokenHolder, judge};
+use treekeeper_sync::access::{AccessDenial, PREFIX, ROLE_HEADER, TokenHash, TokenHolder, judge};
+use treekeeper_sync::action::Role;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::remedies::{Command, sentence};
 

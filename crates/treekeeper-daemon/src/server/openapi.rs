@@ -3,7 +3,7 @@
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
-use treekeeper_sync::access::Role;
+use treekeeper_sync::action::Role;
 
 /// A function that generates the schema of a type.
 pub type Shape = fn(&mut SchemaGenerator) -> Schema;

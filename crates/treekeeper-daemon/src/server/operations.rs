@@ -26,8 +26,7 @@ use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, WithPlan, WithProperties};
 use treekeeper_core::report::status::StatusReport;
 use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
-use treekeeper_sync::access::Role;
-use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::action::{ActionKind, Role};
 
 use super::RequestContext;
 use super::api::{self, Form};

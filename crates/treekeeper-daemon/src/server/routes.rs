@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
 use axum::{Extension, Router, middleware};
-use treekeeper_sync::access::Role;
+use treekeeper_sync::action::Role;
 
 use super::gate::{AccessPolicy, RouteContent, RouteScope, admit};
 use super::metrics::{self, MetricSources};

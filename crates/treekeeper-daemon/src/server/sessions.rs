@@ -91,7 +91,8 @@ fn key(secret: &[u8; 32]) -> Option<LessSafeKey> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_sync::access::{NewToken, Role};
+    use treekeeper_sync::access::NewToken;
+    use treekeeper_sync::action::Role;
 
     use super::*;
 

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::ZnodePath;
 use crate::code::Code;
+use crate::{SharedBytes, ZnodePath};
 
 /// A finding about a file. It blocks the commit that introduces it if [`Code::is_misreading`] says so.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +77,17 @@ fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
+}
+
+/// A problem at one place in the data of a znode, before its secrets are masked.
+pub struct ContentFault {
+    pub code: Code,
+    pub path: ZnodePath,
+    pub data: SharedBytes,
+    /// The offset of the problem in `data`.
+    pub at: usize,
+    /// A predicate, whose subject is the znode.
+    pub problem: String,
 }
 
 #[cfg(test)]

@@ -424,7 +424,7 @@ mod tests {
         Pause {
             hold,
             by: "jim".to_owned(),
-            reason: Some(Reason::new("a drill")),
+            reason: Some(Reason::of_masked("a drill".to_owned())),
             at: at(0),
         }
     }
@@ -482,7 +482,7 @@ mod tests {
         };
         let pauses = Pauses::default().with(by("bob", 500), at(100));
         let restore = Pause {
-            reason: Some(Reason::new(&format!("{RESTORED}1"))),
+            reason: Some(Reason::of_masked(format!("{RESTORED}1"))),
             at: at(9_000),
             ..by("ada", 9_100)
         };
@@ -522,7 +522,7 @@ mod tests {
         let mut pauses = Pauses::default();
         for number in 0..500 {
             let restore = Pause {
-                reason: Some(Reason::new(&format!("{RESTORED}{number}"))),
+                reason: Some(Reason::of_masked(format!("{RESTORED}{number}"))),
                 at: at(number),
                 ..pause(Hold::Sync { until: at(3_600) })
             };
@@ -541,7 +541,7 @@ mod tests {
             id: number.to_string(),
             at: Timestamp::UNIX_EPOCH,
             by: "jim".to_owned(),
-            reason: Some(Reason::new(&"\u{1}".repeat(1_000))),
+            reason: Some(Reason::of_masked("\u{1}".repeat(1_000))),
             is_lifted: false,
             clusters: vec![number.to_string()],
             replaced: None,

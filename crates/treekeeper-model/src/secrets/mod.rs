@@ -193,12 +193,10 @@ pub fn masked_text(text: &str) -> String {
     SecretNames::built_in().mask(text).into_owned()
 }
 
-impl Reason {
-    /// Returns a person's or a program's text as it may be stored and shown.
-    pub fn new(text: &str) -> Reason {
-        // Mask first: a secret that is cut might no longer be recognized.
-        Reason::of_masked(masked_text(text))
-    }
+/// Returns a person's or a program's text as it may be stored and shown.
+pub fn masked_reason(text: &str) -> Reason {
+    // Mask first: a secret that is cut might no longer be recognized.
+    Reason::of_masked(masked_text(text))
 }
 
 impl SecretNames {

@@ -550,3 +550,9 @@ fn secrets_in_entity_escaped_markup_are_masked() {
         assert!(!masked.contains("Zq7w") && masked.contains("db-1"), "{masked}");
     }
 }
+
+#[test]
+fn secret_in_a_reason_is_masked_although_its_name_is_cut() {
+    let text = format!("{} password={}", "x".repeat(2_000), "Zq8".repeat(100));
+    assert!(!super::masked_reason(&text).contains("Zq8"));
+}

@@ -9,6 +9,7 @@ pub(super) mod mount;
 pub(super) mod ownership;
 pub(super) mod path;
 pub mod protect;
+pub mod sequential;
 pub(super) mod shared_json;
 pub mod spring;
 pub(super) mod subtrees;

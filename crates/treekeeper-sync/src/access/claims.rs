@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 use treekeeper_model::printable;
 
-use super::Role;
+use crate::action::Role;
 
 /// The claims of a token.
 pub type Claims = Map<String, Value>;

@@ -7,6 +7,7 @@ mod overrides;
 mod path_text;
 mod pause_end;
 mod reviewed;
+mod role;
 mod step;
 
 use std::fmt;
@@ -16,9 +17,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use treekeeper_model::pauses::Hold;
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{NAMED_MAX, Reason, ZnodePath, listed, printable};
-
-use crate::access::Role;
 
 pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,
@@ -28,6 +28,7 @@ pub use overrides::{AfterInterruption, Declaration, Deployer, Override, Override
 pub use path_text::{PathText, root as managed_root};
 pub use pause_end::PauseEnd;
 pub use reviewed::Reviewed;
+pub use role::Role;
 pub use step::{Step, StepAction, StepKind, Subject};
 
 macro_rules! actions {
@@ -179,7 +180,7 @@ impl ActionKind {
         Ok(ActionRequest {
             action,
             by: by.to_owned(),
-            reason: reason.as_deref().map(Reason::new),
+            reason: reason.as_deref().map(masked_reason),
             reviewed: None,
         })
     }

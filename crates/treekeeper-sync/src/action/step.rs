@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::{Phrase, Revision, ZnodePath, phrase};
 
 use super::{Action, Overrides, RollbackBody};
-use crate::access::Role;
+use crate::action::Role;
 
 /// One thing that an operator can do next.
 #[derive(Clone, Debug, PartialEq, Eq)]

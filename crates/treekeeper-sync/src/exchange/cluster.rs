@@ -340,7 +340,7 @@ impl OwnNodes {
             (HISTORY_PATH, Found::Data(..)) | (_, Found::Absent) => {}
             (HISTORY_PATH, Found::Refused(OpFault::NoAuth)) if matches!(read, Read::Data(_)) => {}
             (_, Found::Data(data, stat)) if is_hosts => {
-                self.hosts_node = Some(super::host_node::hosts_node(&data, &stat));
+                self.hosts_node = Some(hosts_node(&data, &stat));
             }
             (_, Found::Children(names)) if is_hosts => self.names = names,
             (STATE_PATH, Found::Data(data, stat)) => {
@@ -448,6 +448,14 @@ fn shown(value: &Value) -> String {
         }
     };
     printable(&SecretNames::built_in().mask(&text)).into_owned()
+}
+
+/// Returns the znode of the hosts, as it was read.
+pub fn hosts_node(data: &[u8], stat: &super::Stat) -> HostsNode {
+    HostsNode {
+        created_ms: Some(stat.ctime_ms),
+        ..HostsNode::new(data, stat.data_version()).modified(stat.mtime_ms, Zxid(stat.mzxid))
+    }
 }
 
 #[cfg(test)]

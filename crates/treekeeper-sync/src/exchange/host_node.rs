@@ -5,7 +5,7 @@ use treekeeper_model::cluster::{CarriedVersion, HostsNode, STATE_PATH, StateRead
 use treekeeper_model::{DataVersion, Properties, ZnodePath, Zxid, decode};
 
 use super::client::{Client, TRIES_MAX, contended, refusal};
-use super::{Fault, Found, Kind, Mode, ZkReply, ZkRequest};
+use super::{Fault, Found, Kind, Mode, ZkReply, ZkRequest, hosts_node};
 use crate::operation::OpFault;
 
 /// The result of claiming a host's node.
@@ -89,11 +89,4 @@ pub async fn read_carried<C: Client>(client: &C) -> Result<Option<CarriedVersion
     };
     let reading = StateReading::new(&node.data, node.stat.data_version(), Zxid(node.stat.czxid));
     Ok(reading.state().and_then(|state| state.carried))
-}
-
-pub(super) fn hosts_node(data: &[u8], stat: &super::Stat) -> HostsNode {
-    HostsNode {
-        created_ms: Some(stat.ctime_ms),
-        ..HostsNode::new(data, stat.data_version()).modified(stat.mtime_ms, Zxid(stat.mzxid))
-    }
 }

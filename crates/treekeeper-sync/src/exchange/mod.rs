@@ -42,7 +42,7 @@ pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
 pub use candidate::{NewCandidate, contender, unread_contender};
 pub use client::{Client, ReadNode};
-pub use cluster::ReadCluster;
+pub use cluster::{ReadCluster, hosts_node};
 pub use departure::AwaitLockExpiry;
 pub use fault::Fault;
 pub use host_node::{is_asked_for, read_carried, watch_hosts};

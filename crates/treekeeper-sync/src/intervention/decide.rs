@@ -5,9 +5,10 @@ use treekeeper_model::cluster::{
     CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
 };
 use treekeeper_model::code::Code;
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{
-    ClusterVersion, DataVersion, Failure, Observed, Properties, Reason, Revision, Text, Value, ZnodePath,
-    encode, json_value, utc, write_json,
+    ClusterVersion, DataVersion, Failure, Observed, Properties, Revision, Text, Value, ZnodePath, encode,
+    json_value, utc, write_json,
 };
 
 use super::{Command, Ending, Refusal};
@@ -149,14 +150,16 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>)
         Some(note) => StopNote {
             reason: match (reason, &note.reason) {
                 // Keep the first reason, above all that of a host that reports its failure.
-                (Some(new), Some(old)) if note.by != by => Some(Reason::new(&format!("{old}; {by}: {new}"))),
-                (new, old) => new.map(Reason::new).or(old.clone()),
+                (Some(new), Some(old)) if note.by != by => {
+                    Some(masked_reason(&format!("{old}; {by}: {new}")))
+                }
+                (new, old) => new.map(masked_reason).or(old.clone()),
             },
             hosts_data_version,
             ..note.clone()
         },
         None => StopNote {
-            reason: reason.map(Reason::new),
+            reason: reason.map(masked_reason),
             by: by.to_owned(),
             at: utc(at),
             replaced: if is_stopped(cluster) {
@@ -289,7 +292,7 @@ fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>
         state.pause = state.carried.map(|carried| PauseNote {
             by: by.to_owned(),
             at: utc(at),
-            reason: reason.map(Reason::new),
+            reason: reason.map(masked_reason),
             chosen: carried.chosen,
         });
     }

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use insta::assert_snapshot;
 use treekeeper_model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{DataVersion, FailureKind, Observed, Revision, Zxid};
 
 use super::*;
@@ -40,7 +41,7 @@ impl Cluster {
         if let Some(state) = &mut self.state {
             state.stop = Some(StopNote {
                 is_failure: false,
-                reason: Some(treekeeper_model::Reason::new("fire")),
+                reason: Some(masked_reason("fire")),
                 by: by.to_owned(),
                 at: AT.to_owned(),
                 replaced: Some(replaced.to_owned()),

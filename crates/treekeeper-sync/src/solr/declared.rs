@@ -1,9 +1,7 @@
 //! The collections that a repository file declares. They are only used to create the missing ones.
 
 use serde::Deserialize;
-use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, quoted};
-use treekeeper_sources::treefile::{Diagnostic, Label};
 
 use super::layout::CONFIG_FILE;
 
@@ -73,19 +71,13 @@ impl DeclaredCollection {
         Err(format!("in the collection {}, {fault}", quoted(&self.name)))
     }
 
-    /// Warns at `label` of a configset or schema that the repository lacks.
-    pub fn warning(&self, desired: &DesiredTree, label: &Label) -> Option<Diagnostic> {
+    /// Returns the warning about a configset or schema that the repository lacks.
+    pub fn warning(&self, desired: &DesiredTree) -> Option<String> {
         let lacking = self.lacking_in(desired)?;
-        Some(Diagnostic {
-            code: Code::MISSING_CONFIGSET,
-            message: format!(
-                "the collection {} needs {lacking}, which is not in the repository",
-                self.name
-            ),
-            primary: label.clone(),
-            secondary: None,
-            help: None,
-        })
+        Some(format!(
+            "the collection {} needs {lacking}, which is not in the repository",
+            self.name
+        ))
     }
 
     /// Returns the configset or the schema that a commit lacks.

@@ -12,6 +12,7 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{Problem, phrase, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
 
@@ -187,7 +188,7 @@ impl Daemon {
         let entry = until_interrupted(self.remote.submit(&ActionRequest {
             action,
             by: String::new(),
-            reason: reason.as_deref().map(treekeeper_model::Reason::new),
+            reason: reason.as_deref().map(masked_reason),
             reviewed: None,
         }))?;
         if !entry.is_pending() || until == WaitUntil::Accepted {

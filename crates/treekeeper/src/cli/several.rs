@@ -11,6 +11,7 @@ use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
+use treekeeper_model::secrets::masked_reason;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::action::ActionArgs;
@@ -68,7 +69,7 @@ impl FleetSelectionArgs {
         let request = ActionRequest {
             action,
             by: actor(),
-            reason: options.why.reason.as_deref().map(treekeeper_model::Reason::new),
+            reason: options.why.reason.as_deref().map(masked_reason),
             reviewed: None,
         };
 

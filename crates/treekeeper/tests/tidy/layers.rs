@@ -38,7 +38,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
     (
         "treekeeper-sync",
         &[
-            ("access", 0),
+            ("access", 2),
             ("action", 1),
             ("plan", 2),
             ("snapshot", 2),

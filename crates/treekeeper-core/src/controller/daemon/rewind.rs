@@ -12,7 +12,8 @@ use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
-use treekeeper_model::{NAMED_REVIEW_MAX, Problem, Reason, listed, printable};
+use treekeeper_model::secrets::masked_reason;
+use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::exchange::{Client, ReadNode, ZkReply, ZkRequest, update_own};
 use treekeeper_sync::intervention::{Command, Ending};
@@ -141,7 +142,7 @@ impl<P: Process> Daemon<P> {
         let pause = |hold| Pause {
             hold,
             by: self.rules.actor.clone(),
-            reason: Some(Reason::new(&reason)),
+            reason: Some(masked_reason(&reason)),
             at: now,
         };
 

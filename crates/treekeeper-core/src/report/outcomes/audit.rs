@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::masked_text;
+use treekeeper_model::secrets::{masked_reason, masked_text};
 use treekeeper_model::{CommandSpan, Phrase, Reason, counted, printable, utc};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
@@ -104,7 +104,7 @@ impl AuditEntry {
             by: cut(by),
             action: action.to_owned(),
             request: stored(request),
-            reason: reason.map(Reason::new),
+            reason: reason.map(masked_reason),
             state: ActionState::Pending,
             result: "queued for the leader".to_owned(),
             finished_at: None,

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{CommandLine, Phrase, SpanKind, phrase};
-use treekeeper_sync::access::Role;
+use treekeeper_sync::action::Role;
 
 /// The commands that a daemon can run.
 const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan \

@@ -4,7 +4,7 @@ use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Reason, Revision, phrase, printable, utc};
-use treekeeper_sync::access::Role;
+use treekeeper_sync::action::Role;
 
 use super::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
 use crate::observation::DaemonPresence;

@@ -1,6 +1,7 @@
 //! The next steps for changes that other clients have made to the tree.
 
 use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::sequential::ignore_entry;
 use treekeeper_model::{NAMED_MAX, ZnodePath, printable};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::action::StepKind::Decide;
@@ -8,7 +9,6 @@ use treekeeper_sync::remedies::SyncCommand;
 use treekeeper_sync::remedies::safe_steps;
 
 use super::situation::Situation;
-use crate::adoption::ignore_entry;
 
 /// The consequence of a sync that replaces drift.
 pub(super) const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";

@@ -43,8 +43,8 @@ use treekeeper_core::status::drift::{Drift, UnknownDrift};
 use treekeeper_core::status::{ClusterStatus, HealthReason, HealthState, Kind, State, SyncState};
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, Phrase, printable, unprintable, with_hidden};
-use treekeeper_sync::access::{Role, judge};
-use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::access::judge;
+use treekeeper_sync::action::{ActionKind, Role};
 use treekeeper_sync::operation::Timestamp;
 
 pub(crate) use self::sentences::Part;

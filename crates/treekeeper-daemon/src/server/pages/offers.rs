@@ -7,8 +7,7 @@ use treekeeper_core::report::actions::StageActions;
 use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{NAMED_MAX, Revision, listed};
-use treekeeper_sync::access::Role;
-use treekeeper_sync::action::{ActionKind, Step};
+use treekeeper_sync::action::{ActionKind, Role, Step};
 use treekeeper_sync::operation::Timestamp;
 
 use super::form::{Form, Place};

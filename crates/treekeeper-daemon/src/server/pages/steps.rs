@@ -2,8 +2,7 @@
 
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{CommandLine, Phrase, ZnodePath};
-use treekeeper_sync::access::Role;
-use treekeeper_sync::action::{Action, Overrides, PauseBody, Step, StepAction, StepKind, Subject};
+use treekeeper_sync::action::{Action, Overrides, PauseBody, Role, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
 use crate::server::form::address;

@@ -11,7 +11,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::secrets::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
 };
-use treekeeper_model::{Encrypted, SharedBytes, ZnodePath, printable};
+use treekeeper_model::{ContentFault, Encrypted, SharedBytes, ZnodePath, printable};
 
 use super::Rule;
 use crate::document::outline::{self, OutlineNode};
@@ -142,6 +142,18 @@ pub(super) fn of_decrypted(
 }
 
 impl Finding {
+    /// Returns the finding for a fault that another checker has found.
+    pub fn of_fault(fault: &ContentFault, secrets: &SecretNames) -> Finding {
+        let ContentFault {
+            code,
+            path,
+            data,
+            at,
+            problem,
+        } = fault;
+        Finding::of_content(*code, path, data, *at, problem, secrets)
+    }
+
     /// Returns a finding about data of any format; `problem` is a predicate, and `at` its offset.
     pub fn of_content(
         code: Code,

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{DesiredTree, ZnodePath};
+use treekeeper_model::{ContentFault, DesiredTree, ZnodePath};
 use treekeeper_sources::document::{Document, Format};
-use treekeeper_sources::layer::validation::Finding;
 
 use super::contradictions::{missing_files, of_config, of_schema};
 use super::definition::Schema;
@@ -21,7 +19,7 @@ use crate::solr::overlay::JSON_FILES;
 use crate::solr::xml::{FileSet, path_of};
 
 /// Returns a warning for the first contradictions in each configset, apart from those in encrypted files.
-pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Finding> {
+pub fn contradictions(desired: &DesiredTree) -> Vec<ContentFault> {
     let tree = &desired.tree;
     let mut found = Vec::new();
     for id in tree.walk().filter(|id| tree.name(*id) == CONFIG_FILE) {
@@ -31,19 +29,18 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
             continue;
         }
         if configset_of(&configset).is_some_and(|top| tree.find(&top.join(CONFIG_FILE)).is_none()) {
-            found.push(Finding::of_content(
-                Code::MISPLACED_CONFIG,
-                &path,
-                &tree.content(id).data,
-                0,
-                MISPLACED,
-                secrets,
-            ));
+            found.push(ContentFault {
+                code: Code::MISPLACED_CONFIG,
+                path: path.clone(),
+                data: tree.content(id).data.clone(),
+                at: 0,
+                problem: MISPLACED.to_owned(),
+            });
         }
 
         let documents = Documents::of(FileSet::of_desired(desired, &configset), []);
         if configset.parent().is_some_and(|it| it.name() == "configs") {
-            found.extend(conversion(&path, &documents, secrets));
+            found.extend(conversion(&path, &documents));
         }
         let all = of_configset(desired, &configset, &documents);
         for (count, Contradiction { element, fault }) in (1..=FINDINGS_SHOWN_MAX).zip(&all) {
@@ -61,21 +58,20 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
             } else {
                 element.at
             };
-            found.push(Finding::of_content(
-                Code::CONTRADICTORY_CONFIGSET,
-                &path_of(&configset, &element.file),
-                data,
+            found.push(ContentFault {
+                code: Code::CONTRADICTORY_CONFIGSET,
+                path: path_of(&configset, &element.file),
+                data: data.clone(),
                 at,
-                &problem,
-                secrets,
-            ));
+                problem,
+            });
         }
     }
     found
 }
 
 /// Returns the warning that Solr will stop reading the `schema.xml` of the configuration at `path`.
-fn conversion(path: &ZnodePath, documents: &Documents, secrets: &SecretNames) -> Option<Finding> {
+fn conversion(path: &ZnodePath, documents: &Documents) -> Option<ContentFault> {
     let config = SolrConfig::of(documents, &OwnFiles::default());
     if !config.converts_schema() {
         return None;
@@ -97,14 +93,13 @@ fn conversion(path: &ZnodePath, documents: &Documents, secrets: &SecretNames) ->
         .filter(|it| &*it.file == CONFIG_FILE)
         .or(config.xml.root.as_ref())?;
     let data = &documents.files.0[CONFIG_FILE];
-    Some(Finding::of_content(
-        Code::REPLACED_SCHEMA,
-        path,
-        data,
-        place.at,
-        &problem,
-        secrets,
-    ))
+    Some(ContentFault {
+        code: Code::REPLACED_SCHEMA,
+        path: path.clone(),
+        data: data.clone(),
+        at: place.at,
+        problem,
+    })
 }
 
 fn of_configset<'a>(

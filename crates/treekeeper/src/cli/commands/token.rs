@@ -4,7 +4,8 @@ use clap::{Args, Subcommand};
 use treekeeper_app::settings::tokens;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
-use treekeeper_sync::access::{Role, TokenHolder};
+use treekeeper_sync::access::TokenHolder;
+use treekeeper_sync::action::Role;
 
 use crate::cli::flags::choice;
 use crate::cli::global::Global;

@@ -9,8 +9,7 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_core::promotion::{CommitRequest, Facts};
 use treekeeper_model::{NAMED_MAX, Problem, listed};
-use treekeeper_sync::access::Role;
-use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::action::{Action, ActionRequest, Role};
 
 use crate::server::RequestContext;
 use crate::server::form::{field, fields};

@@ -234,4 +234,27 @@ mod tests {
             Some("look at it; run `treekeeper sync` to repair the tree")
         );
     }
+
+    #[test]
+    fn each_fault_of_a_saved_plan_has_a_hint() {
+        let said = |fault: SavedFault| {
+            format!(
+                "{}\nhint: {}",
+                saved_fault(&fault),
+                sentence(&fault.remedy(), Command::Apply)
+            )
+        };
+        insta::assert_snapshot!(said(SavedFault::NotAPlan("line 1, column 0".to_owned())), @"
+        the file is not a plan written by `plan --out` (line 1, column 0)
+        hint: pass a file written by `plan --out`
+        ");
+        insta::assert_snapshot!(said(SavedFault::Schema { found: 2 }), @"
+        unsupported schema version 2 (this release supports 1)
+        hint: create a new plan with this release: `treekeeper plan --out FILE`
+        ");
+        insta::assert_snapshot!(said(SavedFault::Digest), @"
+        the digest does not match the content: the file was edited or damaged
+        hint: a saved plan can only be applied unmodified; create a new plan with `treekeeper plan --out FILE`
+        ");
+    }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use treekeeper_core::observation::DaemonPresence;
 use treekeeper_core::report::findings::Finding;
-use treekeeper_core::report::status::DAEMON_DOWN_HINT;
+use treekeeper_core::status::DAEMON_DOWN_HINT;
 use treekeeper_model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::{LiveTree, Observed, ZnodePath, counted, listed, phrase, printable};

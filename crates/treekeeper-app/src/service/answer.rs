@@ -17,7 +17,7 @@ use treekeeper_core::report::masked_plan::{MaskedPlan, MessageOptions};
 use treekeeper_core::report::problem::problem_reply;
 use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
-use treekeeper_core::report::status::MonitorReport;
+use treekeeper_core::report::status::{MonitorReport, cluster_finding, status_reply, status_text, time_rows};
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
 use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_core::status::{ClusterStatus, StatusInputs};
@@ -180,15 +180,17 @@ impl Answer {
             }
             (Answer::Status(answer), _) if answer.problem.is_none() => {
                 let rows = if view.full { Rows::All } else { Rows::Notable };
-                let text = answer.status.text(&answer.subjects, reader, rows, now);
+                let text = status_text(&answer.status, &answer.subjects, reader, rows, now);
                 if answer.is_published {
-                    text + &answer.status.time_rows(rows, now)
+                    text + &time_rows(&answer.status, rows, now)
                 } else {
                     text
                 }
             }
-            (Answer::Monitor(answer), Format::Nagios) => answer.status.finding(now).to_nagios() + "\n",
-            (Answer::Monitor(answer), _) => answer.status.finding(now).text + "\n",
+            (Answer::Monitor(answer), Format::Nagios) => {
+                cluster_finding(&answer.status, now).to_nagios() + "\n"
+            }
+            (Answer::Monitor(answer), _) => cluster_finding(&answer.status, now).text + "\n",
             (Answer::Hosts(report), _) => report.text(now),
             (Answer::Lock(report), _) => report.text(now),
             (Answer::History(report, commits), _) => report.text(commits, reader).unwrap_or_default(),
@@ -250,7 +252,9 @@ impl Answer {
                     None => Exit::Done,
                 };
             }
-            Answer::Monitor(it) => output.exit = Exit::of_level(it.status.finding(Timestamp::now()).level),
+            Answer::Monitor(it) => {
+                output.exit = Exit::of_level(cluster_finding(&it.status, Timestamp::now()).level)
+            }
             Answer::History(report, _) if is_text && report.deployments.is_empty() => {
                 output.messages = empty("No deployments recorded yet.");
             }
@@ -276,7 +280,7 @@ impl Answer {
             }
             Answer::Znode(seen) => Reply::ok(&seen.report).with("properties", &seen.properties) + "\n",
             Answer::Status(answer) => {
-                let mut reply = answer.status.reply(reader);
+                let mut reply = status_reply(&answer.status, reader);
                 if let Some(problem) = &answer.problem {
                     let error = problem_reply(problem, reader);
                     reply.outcome = error.outcome;
@@ -286,7 +290,7 @@ impl Answer {
                 json(&reply)?
             }
             Answer::Monitor(answer) => json(&MonitorReport::reply(
-                &answer.status.finding(Timestamp::now()),
+                &cluster_finding(&answer.status, Timestamp::now()),
                 Some(&answer.status),
             ))?,
             Answer::Hosts(report) => json(&Reply::ok(report))?,

@@ -381,7 +381,7 @@ impl ClusterService {
         paths: &[ZnodePath],
     ) -> Result<Restore, Problem> {
         let mut saved = restore::originals(session, number, paths).await?;
-        saved.lacking = records::read(session).await?.safeguards_to_honor(&self.rules());
+        saved.lacking = self.rules().safeguards_to_honor(&records::read(session).await?);
         if saved
             .znodes
             .iter()

@@ -43,7 +43,7 @@ impl ClusterService {
 
     /// Returns a comparison that respects the recorded ownership, so that every machine sees the same drift.
     pub(super) fn honoring(&self, comparison: Job, records: &Records) -> Job {
-        let lacking = records.safeguards_to_honor(&self.rules());
+        let lacking = self.rules().safeguards_to_honor(records);
         Job {
             operation: comparison.operation.honoring(&lacking),
             ..comparison

@@ -241,7 +241,7 @@ impl ClusterService {
     fn is_unconfigured(&self, reading: &ReadingWithDrift) -> bool {
         let rules = self.rules();
         let observation = &reading.observation;
-        observation.records.why_unguarded(&rules).is_some()
+        rules.why_unguarded(&observation.records).is_some()
             || (observation.verdicts.is_some() && rules.watch.is_none())
     }
 

@@ -522,7 +522,7 @@ impl ClusterService {
 
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
         let mut receipt = self.operate(self.honoring(job, &records), run).await;
-        receipt.has_verdicts = records.has_verdicts(&self.rules());
+        receipt.has_verdicts = self.rules().has_verdicts(&records);
         if !receipt.is_overtaken {
             self.add_repair(&mut receipt, within, run).await;
         }

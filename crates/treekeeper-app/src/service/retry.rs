@@ -28,7 +28,7 @@ impl ClusterService {
 
         let rules = self.rules();
         let session = run.connection.session();
-        if !records::read(session).await?.has_verdicts(&rules) {
+        if !rules.has_verdicts(&records::read(session).await?) {
             return Err(refused("the cluster stores no failure"));
         }
 

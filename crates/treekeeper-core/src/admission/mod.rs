@@ -175,7 +175,7 @@ fn clear(
         clearance.gates.undoes = Some(failed.clone());
         clearance.gates.undone_syncs.clone_from(undone_syncs);
         clearance.gates.overwritten.clone_from(overwritten);
-        clearance.gates.lacking = records.safeguards_to_honor(rules);
+        clearance.gates.lacking = rules.safeguards_to_honor(records);
         return Ok((clearance, writes));
     }
 
@@ -226,7 +226,7 @@ fn clear(
 
     // The cluster's own records have its stage, its safeguards and its failed commits.
     writes.extend(recorded::check(request, trigger, evidence, &mut clearance.gates)?);
-    if records.has_verdicts(rules) {
+    if rules.has_verdicts(records) {
         verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
         if request.mode == Mode::Apply && clearance.gates.unguarded.is_none() {
             writes.push(Write::StoreLedger {
@@ -351,11 +351,11 @@ impl Clearance {
     }
 }
 
-impl Records {
+impl ServiceRules {
     /// Returns whether verdicts apply: the configuration gives them, or the cluster stores some.
-    pub fn has_verdicts(&self, rules: &ServiceRules) -> bool {
-        let is_stored = matches!(self.ledger.known(), Ok(Some(_)));
-        !rules.is_of_worktree && (rules.watch.is_some() || is_stored)
+    pub fn has_verdicts(&self, records: &Records) -> bool {
+        let is_stored = matches!(records.ledger.known(), Ok(Some(_)));
+        !self.is_of_worktree && (self.watch.is_some() || is_stored)
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn check(
 ) -> Result<Option<Write>, Problem> {
     let Evidence { rules, records, .. } = evidence;
     if !drops_safeguards(request, trigger, records) {
-        gates.lacking = records.safeguards_to_honor(rules);
+        gates.lacking = rules.safeguards_to_honor(records);
     }
     // Neither a pull request nor a working tree is deployed from the machine that plans it.
     if *trigger == Trigger::PullRequest {
@@ -39,7 +39,7 @@ pub(super) fn check(
 
     if let Some(fault) = records.safeguards.fault() {
         gates.unguarded = Some(unreadable(fault, "may have safeguards", lift(trigger, records))?);
-    } else if let Some(why) = records.why_unguarded(rules) {
+    } else if let Some(why) = rules.why_unguarded(records) {
         let of_stage = gates.unguarded.take().map(|(why, _)| format!("{why}; "));
         gates.unguarded = Some((of_stage.unwrap_or_default() + &why, lift(trigger, records)));
     }
@@ -57,16 +57,16 @@ pub fn drops_safeguards(request: &SyncRequest, trigger: &Trigger, records: &Reco
     request.drops_lacking() && may_record(trigger, records)
 }
 
-impl Records {
-    /// Returns why a configuration may not sync or heal the cluster; safe to print.
-    pub fn why_unguarded(&self, rules: &ServiceRules) -> Option<String> {
-        let lacking = self.lacking(&rules.safeguards);
+impl ServiceRules {
+    /// Returns why this configuration may not sync or heal the cluster; safe to print.
+    pub fn why_unguarded(&self, records: &Records) -> Option<String> {
+        let lacking = records.lacking(&self.safeguards);
         (!lacking.is_empty()).then(|| describe(&lacking))
     }
 
     /// Returns the recorded safeguards that an operation with this configuration must honor by other means.
-    pub fn safeguards_to_honor(&self, rules: &ServiceRules) -> Vec<Safeguard> {
-        let lacking = self.lacking(&rules.safeguards).into_iter();
+    pub fn safeguards_to_honor(&self, records: &Records) -> Vec<Safeguard> {
+        let lacking = records.lacking(&self.safeguards).into_iter();
         lacking.map(|recorded| recorded.safeguard).collect()
     }
 }

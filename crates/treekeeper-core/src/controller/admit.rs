@@ -239,7 +239,7 @@ impl<S: Service> Admitting<'_, S> {
 
         // A sync brings the ledger up to date by storing it, and a preview does that in memory.
         if self.request.mode != Mode::Apply
-            && records.has_verdicts(&rules)
+            && rules.has_verdicts(&records)
             && let Ok(stored) = records.ledger.known()
         {
             let cluster = session.read_cluster(Depth::Permitted).await?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use strum::{IntoStaticStr, VariantArray};
 use treekeeper_sync::operation::Timestamp;
 
+use crate::report::status::looks_like;
 use crate::status::ClusterStatus;
 use crate::status::reading::ReadingWithDrift;
 
@@ -24,7 +25,7 @@ impl Topic {
     /// Returns the topics in which two status reports differ, ignoring the times of the reports.
     pub fn differing(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Topic> {
         let changed = |topic: &Topic| match topic {
-            Topic::Status => !old.looks_like(new),
+            Topic::Status => !looks_like(old, new),
             Topic::Plan => {
                 (old.target(), old.commit(), old.drift()) != (new.target(), new.commit(), new.drift())
             }

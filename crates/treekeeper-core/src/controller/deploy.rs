@@ -56,7 +56,7 @@ pub async fn sync<S: Service>(
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
     // The cluster then records the safeguards of this configuration.
     let mut receipt = Box::pin(drive(service, request, trigger, (&clearance, &records), run)).await;
-    receipt.has_verdicts = records.has_verdicts(&rules);
+    receipt.has_verdicts = rules.has_verdicts(&records);
     if let Some((former, branch)) = &receipt.branch_change {
         receipt.warnings.push(remedies::new_branch(former, branch));
     }

@@ -17,10 +17,9 @@ use super::verdicts::{self, VerdictEvent};
 use super::{Event, Part, TEXT_MAX, reindexes, shown};
 use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
-use crate::report::status::capitalized;
 use crate::status::drift::Drift;
 use crate::status::reading::ReadingWithDrift;
-use crate::status::{ClusterStatus, Condition, Kind};
+use crate::status::{ClusterStatus, Condition, Kind, capitalized};
 
 /// The most failing hosts that are remembered by name.
 const FAILING_MAX: usize = 200;

@@ -3,16 +3,20 @@
 //! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists.
 
 mod attempt;
+mod briefing;
 mod concealed;
 mod condition;
 pub mod drift;
 mod evaluate;
 pub mod hosts;
 mod inputs;
+mod mentions;
 pub mod next;
 pub mod owed;
 mod parts;
 pub mod reading;
+mod reading_sentence;
+mod sentence;
 mod table;
 mod without_data;
 
@@ -21,10 +25,13 @@ use std::sync::Arc;
 use treekeeper_model::GitFailure;
 
 pub use attempt::Attempt;
+pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
+pub use sentence::{HEAL_WITHHELD, capitalized};
+pub use without_data::facts_without_data;
 pub(crate) use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;

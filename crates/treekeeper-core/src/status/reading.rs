@@ -195,6 +195,15 @@ impl ReadingWithDrift {
         })
     }
 
+    /// Returns whether any host is missing, or is not known to have converged without an error.
+    pub fn has_notable_hosts(&self) -> bool {
+        !self.missing.is_empty()
+            || self.hosts_unknown.is_some()
+            || self.hosts.iter().any(|host| {
+                host.state != HostState::Converged || host.error.is_some() || host.repair_error.is_some()
+            })
+    }
+
     /// Returns whether a sync has batches left.
     pub fn is_applying(&self) -> bool {
         self.observation.cluster.state.is_applying()

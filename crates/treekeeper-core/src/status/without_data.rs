@@ -39,18 +39,16 @@ impl ClusterStatus {
     }
 }
 
-impl Facts {
-    /// Returns the facts without anything that can quote the data of znodes.
-    #[must_use]
-    pub fn without_data(mut self) -> Facts {
-        for member in &mut self.members {
-            member.health.ledger = ledger_without_data(&member.health.ledger);
-            if let Some((_, why)) = &mut member.health.trouble {
-                remove_quotations(why);
-            }
+/// Returns the facts without anything that can quote the data of znodes.
+#[must_use]
+pub fn facts_without_data(mut facts: Facts) -> Facts {
+    for member in &mut facts.members {
+        member.health.ledger = ledger_without_data(&member.health.ledger);
+        if let Some((_, why)) = &mut member.health.trouble {
+            remove_quotations(why);
         }
-        self
     }
+    facts
 }
 
 impl ReadingWithDrift {
@@ -59,7 +57,7 @@ impl ReadingWithDrift {
         observation.remove_data();
 
         self.after_sync = FollowUpReport::of(&observation.follow_ups, observation.cluster.current().as_ref());
-        self.verdict.iter_mut().for_each(Verdict::remove_data);
+        self.verdict.iter_mut().for_each(remove_causes);
         for host in &mut self.hosts {
             withhold(&mut host.repair_error);
         }
@@ -91,15 +89,13 @@ impl ReadingWithRecords {
     }
 }
 
-impl Verdict {
-    fn remove_data(&mut self) {
-        withhold(&mut self.reason);
-        withhold(&mut self.owed);
-        withhold(&mut self.no_rollback);
-        withhold(&mut self.still_unhealthy);
-        for run in &mut self.checks {
-            withhold(&mut run.failure);
-        }
+fn remove_causes(verdict: &mut Verdict) {
+    withhold(&mut verdict.reason);
+    withhold(&mut verdict.owed);
+    withhold(&mut verdict.no_rollback);
+    withhold(&mut verdict.still_unhealthy);
+    for run in &mut verdict.checks {
+        withhold(&mut run.failure);
     }
 }
 
@@ -127,7 +123,7 @@ impl Attempt {
 
 fn ledger_without_data(ledger: &Ledger) -> Arc<Ledger> {
     let mut ledger = ledger.clone();
-    ledger.verdicts.iter_mut().for_each(Verdict::remove_data);
+    ledger.verdicts.iter_mut().for_each(remove_causes);
     Arc::new(ledger)
 }
 

@@ -16,6 +16,7 @@ use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as Cluster
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::reply::Reply;
+use treekeeper_core::report::status::status_reply;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
@@ -37,7 +38,7 @@ const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -> Response {
     answer::json(
         StatusCode::OK,
-        &context.handle.snapshot().report.reply(&Invocation::default()),
+        &status_reply(&context.handle.snapshot().report, &Invocation::default()),
     )
 }
 

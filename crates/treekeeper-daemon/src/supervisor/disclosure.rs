@@ -4,7 +4,7 @@
 
 use treekeeper_app::service::Query;
 use treekeeper_core::promotion::Facts;
-use treekeeper_core::status::ClusterStatus;
+use treekeeper_core::status::{ClusterStatus, facts_without_data};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
 
@@ -39,7 +39,7 @@ impl Disclosure {
     pub fn of_facts(self, facts: Facts) -> Facts {
         match self {
             Disclosure::Everything => facts,
-            Disclosure::StatusOnly => facts.without_data(),
+            Disclosure::StatusOnly => facts_without_data(facts),
         }
     }
 

@@ -5,6 +5,8 @@
 
 mod assembly;
 mod draft;
+#[cfg(test)]
+mod encoding_tests;
 mod encrypted_files;
 mod encrypted_rule;
 mod finish;

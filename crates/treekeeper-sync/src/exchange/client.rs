@@ -10,7 +10,7 @@ use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
 use crate::operation::{Op, OpFault, Scope};
 
 /// The maximum number of attempts to write a znode that other clients write at the same time.
-pub(super) const TRIES_MAX: usize = 5;
+pub const TRIES_MAX: usize = 5;
 
 /// A znode as it was read.
 #[derive(Clone, Debug)]
@@ -152,12 +152,12 @@ pub trait Client {
 }
 
 /// Returns the request that creates a znode.
-pub(super) fn creation(path: &str, data: &[u8], kind: Kind) -> ZkRequest {
+pub fn creation(path: &str, data: &[u8], kind: Kind) -> ZkRequest {
     ZkRequest::Create(NewNode::Other(ZnodePath::spelled(path), data.to_vec(), kind))
 }
 
 /// Returns the error for an answer that the caller cannot continue with.
-pub(super) fn refusal<C: Client + ?Sized>(client: &C, request: &ZkRequest, reply: ZkReply) -> C::Error {
+pub fn refusal<C: Client + ?Sized>(client: &C, request: &ZkRequest, reply: ZkReply) -> C::Error {
     let (action, path) = request.subject();
     client.error_of(match reply {
         ZkReply::Refused(_, cause) => Fault::refused(action, path, cause),
@@ -166,7 +166,7 @@ pub(super) fn refusal<C: Client + ?Sized>(client: &C, request: &ZkRequest, reply
 }
 
 /// Returns the error after [`TRIES_MAX`] attempts.
-pub(super) fn contended<C: Client>(client: &C, action: &'static str, path: &str) -> C::Error {
+pub fn contended<C: Client>(client: &C, action: &'static str, path: &str) -> C::Error {
     client.error_of(Fault::Contended {
         action,
         path: path.to_owned(),

@@ -41,7 +41,7 @@ pub use audit::{append_audit, read_audit};
 pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
 pub use candidate::{NewCandidate, contender, unread_contender};
-pub use client::{Client, ReadNode};
+pub use client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 pub use cluster::{ReadCluster, hosts_node};
 pub use departure::AwaitLockExpiry;
 pub use fault::Fault;
@@ -51,7 +51,7 @@ pub use links::{FollowLinks, LinkCache};
 pub use lock::{Acquire, LockTimeouts};
 pub use message::{Created, Delivery, Found, Kind, Mode, NewNode, Read, Stat, ZkReply, ZkRequest};
 pub use multi::{Multi, Write};
-pub use own_node::{UPDATE_TRIES_MAX, create_own, update_own};
+pub use own_node::{UPDATE_TRIES_MAX, create_below_own, create_directory, create_own, update_own};
 pub use pipeline::Pipeline;
 pub use prepare::{Prepare, absent_nodes};
 pub use read::{

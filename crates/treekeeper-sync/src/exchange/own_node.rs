@@ -43,7 +43,7 @@ pub async fn create_own<C: Client>(client: &C, path: &str, data: &[u8]) -> Resul
 
 /// Creates a znode with its missing parents and returns its path; `None` if it exists. After a broken connection, a
 /// sequential one may exist twice.
-pub(super) async fn create_below_own<C: Client>(
+pub async fn create_below_own<C: Client>(
     client: &C,
     path: &str,
     data: &[u8],
@@ -66,7 +66,7 @@ pub(super) async fn create_below_own<C: Client>(
 }
 
 /// Creates one of treekeeper's directories unless it exists; returns false if its parent is missing.
-pub(super) async fn create_directory<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
+pub async fn create_directory<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
     let request = ZkRequest::Create(NewNode::Persistent(ZnodePath::spelled(path), b"{}".to_vec()));
     match client.ask(&request).await? {
         ZkReply::Created(_) | ZkReply::Refused(_, OpFault::NodeExists) => Ok(true),

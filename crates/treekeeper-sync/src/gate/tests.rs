@@ -1,11 +1,12 @@
 //! The gates in situations that are hard to arrange with a server and a repository.
 
+use std::sync::Arc;
+
 use treekeeper_model::cluster::HostsNode;
 use treekeeper_model::pauses::{Hold, Pause, Pauses};
-use treekeeper_model::{DesiredTree, Overlay, ZnodePath};
+use treekeeper_model::{DesiredNode, DesiredTree, Overlay, RootScope, Tree, ZnodePath};
 
 use super::*;
-use crate::plan::tests::desired;
 
 fn commit(digit: char) -> Revision {
     Revision::parse(&digit.to_string().repeat(40)).unwrap()
@@ -47,7 +48,16 @@ fn configsets(shop: &str, logs: &str) -> DesiredTree {
         ("/configs/shop", ""),
         ("/configs/shop/solrconfig.xml", shop),
     ];
-    desired(&nodes, &[])
+    let node = |data: &str| DesiredNode {
+        data: data.as_bytes().into(),
+    };
+    let mut tree = Tree::new(node(""));
+    for (path, data) in nodes {
+        let path = ZnodePath::parse(path).unwrap();
+        let parent = tree.find(&path.parent().unwrap()).unwrap();
+        tree.add(parent, path.name(), node(data));
+    }
+    DesiredTree::new(tree, Arc::new([("configs".into(), RootScope::Trim)].into()))
 }
 
 #[test]

@@ -32,7 +32,7 @@ mod sides;
 mod spared;
 mod spelling;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 pub mod text_view;
 mod unnamed;
 mod versions;

@@ -17,7 +17,7 @@ use treekeeper_model::{DesiredNode, DesiredTree, LiveNode, LiveTree, RootScope, 
 use super::*;
 
 /// A desired tree of these paths, parents first; a top-level name in `keep` is defined by overlays only.
-pub(crate) fn desired(nodes: &[(&str, &str)], keep: &[&str]) -> DesiredTree {
+fn desired(nodes: &[(&str, &str)], keep: &[&str]) -> DesiredTree {
     let mut tree = Tree::new(DesiredNode {
         data: SharedBytes::default(),
     });

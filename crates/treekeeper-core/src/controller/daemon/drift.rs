@@ -20,7 +20,7 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::report::ending::ended;
-use crate::report::status::HEAL_WITHHELD;
+use crate::status::HEAL_WITHHELD;
 use crate::status::drift::{Compared, Drift, UnknownDrift};
 
 /// The most drifted znodes that are published by name.

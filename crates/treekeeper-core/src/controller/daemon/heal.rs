@@ -106,7 +106,7 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn why_unguarded(&self, session: &SessionOf<P>) -> Result<Option<String>, Problem> {
         let records = records::read(session).await?;
         let fault = records.safeguards.fault().map(ToString::to_string);
-        Ok(fault.or_else(|| records.why_unguarded(&self.service.rules())))
+        Ok(fault.or_else(|| self.service.rules().why_unguarded(&records)))
     }
 
     /// Makes one attempt to revert the drift with these fingerprints.

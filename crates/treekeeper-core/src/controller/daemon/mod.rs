@@ -341,7 +341,7 @@ impl<P: Process> Daemon<P> {
     /// Publishes the current observations, and reads the cluster again if the observer has a newer reading.
     fn publish(&mut self) {
         let observation = self.known.observation();
-        self.known.unguarded = observation.and_then(|it| it.records.why_unguarded(&self.service.rules()));
+        self.known.unguarded = observation.and_then(|it| self.service.rules().why_unguarded(&it.records));
 
         if !self.publisher.publish(&self.known, &self.drifted) {
             self.handle_event(Event::CoordinationChanged);

@@ -64,7 +64,7 @@ pub async fn observe_with<C: ClusterClient>(
     // The ledger is brought up to date in memory, and not stored.
     let verdicts = match records.ledger.known() {
         Err(fault) => Some(fault.clone().into()),
-        Ok(_) if !records.has_verdicts(rules) => None,
+        Ok(_) if !rules.has_verdicts(&records) => None,
         Ok(stored) => {
             let mut ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
             ledger.note_follow_ups(&follow_ups);

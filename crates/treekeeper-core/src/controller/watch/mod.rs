@@ -215,7 +215,7 @@ impl<'a, S: Service> Watch<'a, S> {
         if needs_health {
             let records = self.unless(records::read(connection.session())).await?;
             let is_health = |safeguard: &Safeguard| matches!(safeguard, Safeguard::Health { .. });
-            if records.safeguards_to_honor(&self.settings).iter().any(is_health) {
+            if self.settings.safeguards_to_honor(&records).iter().any(is_health) {
                 return Ok(WatchState {
                     next: Some(RETRY_PAUSE),
                     is_unattended: records.daemon != DaemonPresence::Running,

@@ -1,17 +1,14 @@
-//! The rows and the sentence that show one read of a cluster.
-
-mod sentence;
+//! The rows that show one read of a cluster.
 
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Phase};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 
-use self::sentence::sentence;
 use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
 use crate::report::lock::CandidateReport;
 use crate::status::drift::Drift;
-use crate::status::hosts::{HostState, is_behind};
+use crate::status::hosts::is_behind;
 use crate::status::reading::ReadingWithDrift;
 
 /// The most rows for hosts, and for denied znodes.
@@ -28,139 +25,121 @@ pub enum Rows {
 /// A row of a status: its label, which is empty if it continues another row, and its text.
 pub(crate) type Row = (&'static str, Phrase);
 
-impl ReadingWithDrift {
-    /// Summarizes the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
-    pub(crate) fn sentence(&self) -> Phrase {
-        sentence(self.cluster(), self.convergence())
+/// Returns the report's rows in a status, with the rows of the `deployed` commit and the `branch`.
+pub(crate) fn reading_rows(
+    reading: &ReadingWithDrift,
+    deployed: Option<Row>,
+    branch: Option<Row>,
+    rows: Rows,
+    now: Timestamp,
+) -> Vec<Row> {
+    let cluster = &reading.observation.cluster;
+    let mut lines = Vec::new();
+    lines.extend(reading.after_sync.sentences().map(|text| ("reload", text)));
+    if let Ok(version) = cluster.version()
+        && cluster.hosts_node.is_some()
+        && (rows == Rows::All || reading.names_another_version())
+    {
+        lines.push(("version", version.in_words().into()));
+    }
+    if let Some(state) = cluster.state.state() {
+        lines.extend(deployed);
+        lines.extend(state_lines(cluster, state));
     }
 
-    /// Returns the report's rows in a status, with the rows of the `deployed` commit and the `branch`.
-    pub(crate) fn rows(
-        &self,
-        deployed: Option<Row>,
-        branch: Option<Row>,
-        rows: Rows,
-        now: Timestamp,
-    ) -> Vec<Row> {
-        let cluster = &self.observation.cluster;
-        let mut lines = Vec::new();
-        lines.extend(self.after_sync.sentences().map(|text| ("reload", text)));
-        if let Ok(version) = cluster.version()
-            && cluster.hosts_node.is_some()
-            && (rows == Rows::All || self.names_another_version())
-        {
-            lines.push(("version", version.in_words().into()));
-        }
-        if let Some(state) = cluster.state.state() {
-            lines.extend(deployed);
-            lines.extend(state_lines(cluster, state));
-        }
-
-        let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
-        for (is_gone, name) in [
-            (cluster.is_state_gone, "state"),
-            (is_roots_gone, "roots"),
-            (cluster.is_history_gone, "history"),
-        ] {
-            if is_gone {
-                lines.push((
-                    "record",
-                    phrase!("/treekeeper/{} is missing; the next sync recreates it", name),
-                ));
-            }
-        }
-
-        let has_no_drift = matches!(self.drift, Drift::Known(..)) && !self.drift.is_found();
-        if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
-            lines.push(("drift", self.drift.reported()));
-        }
-
-        lines.extend(branch);
-        lines.extend(self.files.iter().map(|files| ("files", files.clone().into())));
-
-        let denied = self.denied();
-        let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
-        match self.observation.contenders.first() {
-            None if Queue::of(LockStyle::Both).iter().any(is_denied) => {
-                lines.push(("lock", "unknown".into()))
-            }
-            None if rows == Rows::All => lines.push(("lock", "free".into())),
-            None => {}
-            Some(holder) => lines.push(("lock", CandidateReport::of(holder).line().into())),
-        }
-
-        let rollout = RolloutReport::of(cluster);
-        lines.extend(rollout.map(|rollout| ("rollout", rollout.text(now).into())));
-        lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| ("rollout", text.into())));
-        if rows == Rows::All || self.has_notable_hosts() {
-            lines.extend(self.host_lines());
-        }
-
-        let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
-        lines.extend(listed.map(|path| ("denied", phrase!("no permission to read {}", path))));
-        let more = denied.len().saturating_sub(ROWS_MAX);
-        if more > 0 {
+    let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
+    for (is_gone, name) in [
+        (cluster.is_state_gone, "state"),
+        (is_roots_gone, "roots"),
+        (cluster.is_history_gone, "history"),
+    ] {
+        if is_gone {
             lines.push((
-                "denied",
-                phrase!("and {} more; `--json` shows the full list", more),
+                "record",
+                phrase!("/treekeeper/{} is missing; the next sync recreates it", name),
             ));
         }
-        lines
     }
 
-    /// Returns whether any host is missing, or is not known to have converged without an error.
-    pub fn has_notable_hosts(&self) -> bool {
-        !self.missing.is_empty()
-            || self.hosts_unknown.is_some()
-            || self.hosts.iter().any(|host| {
-                host.state != HostState::Converged || host.error.is_some() || host.repair_error.is_some()
-            })
+    let has_no_drift = matches!(reading.drift, Drift::Known(..)) && !reading.drift.is_found();
+    if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
+        lines.push(("drift", reading.drift.reported()));
     }
 
-    /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
-    fn host_lines(&self) -> Vec<Row> {
-        let cluster = &self.observation.cluster;
-        let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
-        let missing = self.missing.iter();
-        let missing = missing.map(|host| ("host", phrase!("{}  {}", host.name, host.absence)));
-        let all = self.convergence().total;
-        let offline = all.saturating_sub(hosts.len());
-        if all <= ROWS_MAX {
-            return hosts
-                .iter()
-                .map(|host| host_line(host, cluster))
-                .chain(missing)
-                .collect();
-        }
+    lines.extend(branch);
+    lines.extend(reading.files.iter().map(|files| ("files", files.clone().into())));
 
-        let has_failed = |host: &Host| host.error.is_some() || host.repair_error.is_some();
-        hosts.retain(|host| has_failed(host) || host.version.fault().is_some() || is_behind(host, cluster));
-        let (failed, behind): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| has_failed(host));
-        let unread = behind
-            .iter()
-            .filter(|host| host.version.fault().is_some())
-            .count();
-        let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
-        let summary = (
-            "hosts",
-            phrase!(
-                "{} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
-                all,
-                failed.len(),
-                behind.len() - unread,
-                offline,
-                unknown.unwrap_or_default()
-            ),
-        );
+    let denied = reading.denied();
+    let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
+    match reading.observation.contenders.first() {
+        None if Queue::of(LockStyle::Both).iter().any(is_denied) => lines.push(("lock", "unknown".into())),
+        None if rows == Rows::All => lines.push(("lock", "free".into())),
+        None => {}
+        Some(holder) => lines.push(("lock", CandidateReport::of(holder).line().into())),
+    }
 
-        let line = |host: &&Host| host_line(host, cluster);
-        let troubled = failed
+    let rollout = RolloutReport::of(cluster);
+    lines.extend(rollout.map(|rollout| ("rollout", rollout.text(now).into())));
+    lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| ("rollout", text.into())));
+    if rows == Rows::All || reading.has_notable_hosts() {
+        lines.extend(host_lines(reading));
+    }
+
+    let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
+    lines.extend(listed.map(|path| ("denied", phrase!("no permission to read {}", path))));
+    let more = denied.len().saturating_sub(ROWS_MAX);
+    if more > 0 {
+        lines.push((
+            "denied",
+            phrase!("and {} more; `--json` shows the full list", more),
+        ));
+    }
+    lines
+}
+
+/// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
+fn host_lines(reading: &ReadingWithDrift) -> Vec<Row> {
+    let cluster = &reading.observation.cluster;
+    let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
+    let missing = reading.missing.iter();
+    let missing = missing.map(|host| ("host", phrase!("{}  {}", host.name, host.absence)));
+    let all = reading.convergence().total;
+    let offline = all.saturating_sub(hosts.len());
+    if all <= ROWS_MAX {
+        return hosts
             .iter()
-            .map(line)
+            .map(|host| host_line(host, cluster))
             .chain(missing)
-            .chain(behind.iter().map(line));
-        troubled.take(ROWS_MAX).chain([summary]).collect()
+            .collect();
     }
+
+    let has_failed = |host: &Host| host.error.is_some() || host.repair_error.is_some();
+    hosts.retain(|host| has_failed(host) || host.version.fault().is_some() || is_behind(host, cluster));
+    let (failed, behind): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| has_failed(host));
+    let unread = behind
+        .iter()
+        .filter(|host| host.version.fault().is_some())
+        .count();
+    let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
+    let summary = (
+        "hosts",
+        phrase!(
+            "{} total: {} failed, {} behind, {} missing{}; `hosts` shows the full list",
+            all,
+            failed.len(),
+            behind.len() - unread,
+            offline,
+            unknown.unwrap_or_default()
+        ),
+    );
+
+    let line = |host: &&Host| host_line(host, cluster);
+    let troubled = failed
+        .iter()
+        .map(line)
+        .chain(missing)
+        .chain(behind.iter().map(line));
+    troubled.take(ROWS_MAX).chain([summary]).collect()
 }
 
 fn plain(text: &str) -> String {

@@ -14,7 +14,7 @@ use crate::outcome::exit::Exit;
 use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;
-use crate::report::status::{NextStep, Quotations};
+use crate::report::status::{NextStep, Quotations, next_steps};
 use crate::status::{ClusterStatus, Condition, Health, HealthReason, Kind, State, SyncStatus};
 
 /// A cluster with its status.
@@ -276,7 +276,7 @@ impl ClusterReport {
             commit,
             detail: detail(status),
             daemon: status.daemon(),
-            next_steps: status.next_steps(&reader),
+            next_steps: next_steps(status, &reader),
         }
     }
 }

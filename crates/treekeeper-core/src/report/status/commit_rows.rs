@@ -54,64 +54,67 @@ fn deployment_line(name: &str, by: &str, at: Option<Timestamp>, now: Timestamp) 
     name_within(name, WIDTH - origin.width()) + &origin
 }
 
-impl ClusterStatus {
-    /// Returns the row that names the branch, and says how far it is ahead and when it was fetched.
-    pub(super) fn branch_row(&self, subjects: &Subjects, rows: Rows, now: Timestamp) -> Option<Row> {
-        let branch = self.branch().map(printable);
-        let width = if rows == Rows::All { usize::MAX } else { WIDTH };
-        let branch_width = branch.as_ref().map_or(0, |it| it.width() + ", ".len());
+/// Returns the row that names the branch, and says how far it is ahead and when it was fetched.
+pub(super) fn branch_row(
+    status: &ClusterStatus,
+    subjects: &Subjects,
+    rows: Rows,
+    now: Timestamp,
+) -> Option<Row> {
+    let branch = status.branch().map(printable);
+    let width = if rows == Rows::All { usize::MAX } else { WIDTH };
+    let branch_width = branch.as_ref().map_or(0, |it| it.width() + ", ".len());
 
-        let lead = self.branch_lead(subjects, width.saturating_sub(branch_width), now);
-        let text = match (branch, lead) {
-            (Some(branch), Some(lead)) => {
-                let room = width.saturating_sub(lead.width() + ", ".len());
-                format!("{}, {lead}", cut(&branch, room))
-            }
-            (Some(branch), None) => cut(&branch, width),
-            (None, lead) => lead?,
-        };
-        Some(("branch", text.into()))
-    }
-
-    /// Returns how far the branch is ahead of the cluster and when it was fetched, in `width` columns if possible.
-    fn branch_lead(&self, subjects: &Subjects, width: usize, now: Timestamp) -> Option<String> {
-        let Some(fetched) = self.known.git_at() else {
-            let is_compared = matches!(self.drift(), Drift::Known(..));
-            return is_compared.then(|| "not fetched yet (--fetch checks it)".to_owned());
-        };
-
-        let behind = self.known.behind?;
-        let ahead = |tip: Option<&str>| match (behind, tip) {
-            (0, None) => "up to date".to_owned(),
-            (0, Some(tip)) => format!("at {tip}, which is not newer"),
-            (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),
-            (commits, Some(tip)) => format!("{} ahead, at {tip}", counted(commits, "commit")),
-        };
-        let name = self.next_commit().map(|tip| subjects.name(tip.as_str()));
-        let age = age(fetched.as_millisecond(), now);
-
-        let whole = format!(
-            "{} (fetched {age} ago; --fetch refreshes)",
-            ahead(name.as_deref())
-        );
-        if whole.width() <= width {
-            return Some(whole);
+    let lead = branch_lead(status, subjects, width.saturating_sub(branch_width), now);
+    let text = match (branch, lead) {
+        (Some(branch), Some(lead)) => {
+            let room = width.saturating_sub(lead.width() + ", ".len());
+            format!("{}, {lead}", cut(&branch, room))
         }
-        let line = |tip: Option<&str>| format!("{} (fetched {age} ago)", ahead(tip));
-        let room = width.saturating_sub(line(Some("")).width());
-        Some(line(name.map(|name| name_within(&name, room)).as_deref()))
-    }
+        (Some(branch), None) => cut(&branch, width),
+        (None, lead) => lead?,
+    };
+    Some(("branch", text.into()))
+}
 
-    /// Returns the newest commit that the stage holds back, or else the commit that is to be deployed.
-    fn next_commit(&self) -> Option<&Revision> {
-        let held = self.known.held_back.last().map(|it| &it.commit);
-        let target = if self.known.is_behind() {
-            self.target()
-        } else {
-            None
-        };
-        held.or(self.known.pending_release()).or(target)
+/// Returns how far the branch is ahead of the cluster and when it was fetched, in `width` columns if possible.
+fn branch_lead(status: &ClusterStatus, subjects: &Subjects, width: usize, now: Timestamp) -> Option<String> {
+    let Some(fetched) = status.known.git_at() else {
+        let is_compared = matches!(status.drift(), Drift::Known(..));
+        return is_compared.then(|| "not fetched yet (--fetch checks it)".to_owned());
+    };
+
+    let behind = status.known.behind?;
+    let ahead = |tip: Option<&str>| match (behind, tip) {
+        (0, None) => "up to date".to_owned(),
+        (0, Some(tip)) => format!("at {tip}, which is not newer"),
+        (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),
+        (commits, Some(tip)) => format!("{} ahead, at {tip}", counted(commits, "commit")),
+    };
+    let name = next_commit(status).map(|tip| subjects.name(tip.as_str()));
+    let age = age(fetched.as_millisecond(), now);
+
+    let whole = format!(
+        "{} (fetched {age} ago; --fetch refreshes)",
+        ahead(name.as_deref())
+    );
+    if whole.width() <= width {
+        return Some(whole);
     }
+    let line = |tip: Option<&str>| format!("{} (fetched {age} ago)", ahead(tip));
+    let room = width.saturating_sub(line(Some("")).width());
+    Some(line(name.map(|name| name_within(&name, room)).as_deref()))
+}
+
+/// Returns the newest commit that the stage holds back, or else the commit that is to be deployed.
+fn next_commit(status: &ClusterStatus) -> Option<&Revision> {
+    let held = status.known.held_back.last().map(|it| &it.commit);
+    let target = if status.known.is_behind() {
+        status.target()
+    } else {
+        None
+    };
+    held.or(status.known.pending_release()).or(target)
 }
 
 /// Fits `ID "SUBJECT"` into `width` columns by cutting or omitting the subject. The id always stays.

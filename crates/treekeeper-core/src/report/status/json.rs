@@ -183,127 +183,127 @@ pub struct HoldReport {
     command: String,
 }
 
-impl ClusterStatus {
-    /// Returns the JSON of `status` and of the API.
-    pub fn reply(&self, reader: &Invocation) -> Reply<StatusReport> {
-        let outcome = match self.known.outage {
-            Some(_) => OutcomeWord::Failed,
-            None => OutcomeWord::Ok,
-        };
-        Reply::new(outcome, self.codes().to_vec(), self.report(reader))
-    }
+/// Returns the JSON of `status` and of the API.
+pub fn status_reply(status: &ClusterStatus, reader: &Invocation) -> Reply<StatusReport> {
+    let outcome = match status.known.outage {
+        Some(_) => OutcomeWord::Failed,
+        None => OutcomeWord::Ok,
+    };
+    Reply::new(outcome, status.codes().to_vec(), report(status, reader))
+}
 
-    fn report(&self, reader: &Invocation) -> StatusReport {
-        let known = &self.known;
-        let reading = self.reading();
-        // During an outage, the holds and the failure are those of the last reading.
-        let last_read = self.amended(|known| known.outage = None);
-        // The first contender holds the lock, and the others wait for it.
-        let contenders = reading.iter().flat_map(|reading| &reading.observation.contenders);
-        let mut candidates = contenders.map(CandidateReport::of);
+fn report(status: &ClusterStatus, reader: &Invocation) -> StatusReport {
+    let known = &status.known;
+    let reading = status.reading();
+    // During an outage, the holds and the failure are those of the last reading.
+    let last_read = status.amended(|known| known.outage = None);
+    // The first contender holds the lock, and the others wait for it.
+    let contenders = reading.iter().flat_map(|reading| &reading.observation.contenders);
+    let mut candidates = contenders.map(CandidateReport::of);
 
-        StatusReport {
-            state: self.state(),
-            daemon: self.daemon(),
-            sync: self.sync(),
-            health: self.health(),
-            held_back: known.held_back.clone(),
-            sentence: self.sentence().into(),
-            commit: self.commit().cloned(),
-            target: self.target().cloned(),
-            branch: self.branch().map(str::to_owned),
-            unfollowed: known.unfollowed.clone(),
-            version: reading.and_then(ReadingWithDrift::version),
-            observed_at: self.observed_at(),
-            zxid: reading.and_then(ReadingWithDrift::zxid).map(|zxid| zxid.0),
-            behind: known.behind,
-            ahead: reading.and_then(|reading| reading.ahead.clone()),
-            drift: self.drift().clone(),
-            contested: known.contested.clone(),
-            blockers: self.blockers().to_vec(),
-            hosts: self.hosts().to_vec(),
-            hosts_unknown: self.hosts_unknown().map(str::to_owned),
-            convergence: if known.outage.is_none() {
-                self.convergence().cloned()
-            } else {
-                None
-            },
-            is_leader: (!known.is_complete).then(|| self.is_leader()),
-            leader: known.leader.clone(),
-            pauses: known.pauses().to_vec(),
-            git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
-            missing: self.missing().to_vec(),
-            rollout: reading.and_then(|reading| RolloutReport::of(reading.cluster())),
-            skipped_canaries: reading
-                .map(|reading| skipped_canaries(reading.cluster()))
-                .unwrap_or_default(),
-            times: self.times(),
-            observed: self.observation_times(),
-            holds: last_read.holds(reader),
-            failed_change: last_read.failed_change().cloned(),
-            verdict: self.verdict().cloned(),
-            after_sync: reading
-                .map(|reading| reading.after_sync.clone())
-                .unwrap_or_default(),
-            unapproved: known.unapproved.clone(),
-            problems: self.problems(),
-            busy: known.busy.clone(),
-            is_stopped: self.has(Kind::Stopped),
-            orphans: known
-                .state()
-                .map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
-            files: reading.and_then(|reading| reading.files.clone()),
-            holder: candidates.next(),
-            waiters: candidates.collect(),
-            denied: reading.map(ReadingWithDrift::denied).unwrap_or_default(),
-            next_steps: self.next_steps(reader),
-            error: known.outage.clone().map(|why| Messages {
-                reasons: vec![why],
-                ..Messages::default()
-            }),
-        }
+    StatusReport {
+        state: status.state(),
+        daemon: status.daemon(),
+        sync: status.sync(),
+        health: status.health(),
+        held_back: known.held_back.clone(),
+        sentence: status.sentence().into(),
+        commit: status.commit().cloned(),
+        target: status.target().cloned(),
+        branch: status.branch().map(str::to_owned),
+        unfollowed: known.unfollowed.clone(),
+        version: reading.and_then(ReadingWithDrift::version),
+        observed_at: status.observed_at(),
+        zxid: reading.and_then(ReadingWithDrift::zxid).map(|zxid| zxid.0),
+        behind: known.behind,
+        ahead: reading.and_then(|reading| reading.ahead.clone()),
+        drift: status.drift().clone(),
+        contested: known.contested.clone(),
+        blockers: status.blockers().to_vec(),
+        hosts: status.hosts().to_vec(),
+        hosts_unknown: status.hosts_unknown().map(str::to_owned),
+        convergence: if known.outage.is_none() {
+            status.convergence().cloned()
+        } else {
+            None
+        },
+        is_leader: (!known.is_complete).then(|| status.is_leader()),
+        leader: known.leader.clone(),
+        pauses: known.pauses().to_vec(),
+        git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
+        missing: status.missing().to_vec(),
+        rollout: reading.and_then(|reading| RolloutReport::of(reading.cluster())),
+        skipped_canaries: reading
+            .map(|reading| skipped_canaries(reading.cluster()))
+            .unwrap_or_default(),
+        times: times(status),
+        observed: observation_times(status),
+        holds: holds(&last_read, reader),
+        failed_change: last_read.failed_change().cloned(),
+        verdict: status.verdict().cloned(),
+        after_sync: reading
+            .map(|reading| reading.after_sync.clone())
+            .unwrap_or_default(),
+        unapproved: known.unapproved.clone(),
+        problems: status.problems(),
+        busy: known.busy.clone(),
+        is_stopped: status.has(Kind::Stopped),
+        orphans: known
+            .state()
+            .map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
+        files: reading.and_then(|reading| reading.files.clone()),
+        holder: candidates.next(),
+        waiters: candidates.collect(),
+        denied: reading.map(ReadingWithDrift::denied).unwrap_or_default(),
+        next_steps: next_steps(status, reader),
+        error: known.outage.clone().map(|why| Messages {
+            reasons: vec![why],
+            ..Messages::default()
+        }),
     }
+}
 
-    /// Returns whether a daemon would publish the same for both, apart from the times of the observations.
-    pub fn looks_like(&self, other: &ClusterStatus) -> bool {
-        let timeless = |status: &ClusterStatus| StatusReport {
-            observed_at: None,
-            observed: ObservationTimes::default(),
-            ..status.report(&Invocation::default())
-        };
-        self.codes() == other.codes() && timeless(self) == timeless(other)
-    }
+/// Returns whether a daemon would publish the same for both, apart from the times of the observations.
+pub fn looks_like(status: &ClusterStatus, other: &ClusterStatus) -> bool {
+    let timeless = |status: &ClusterStatus| StatusReport {
+        observed_at: None,
+        observed: ObservationTimes::default(),
+        ..report(status, &Invocation::default())
+    };
+    status.codes() == other.codes() && timeless(status) == timeless(other)
+}
 
-    /// Returns the milestones of the newest commit.
-    pub fn times(&self) -> Times {
-        Times::of(
-            self.known.newest.as_ref().map(|newest| newest.seen_at),
-            self.reading(),
-        )
-    }
+/// Returns the milestones of the newest commit.
+pub fn times(status: &ClusterStatus) -> Times {
+    Times::of(
+        status.known.newest.as_ref().map(|newest| newest.seen_at),
+        status.reading(),
+    )
+}
 
-    fn observation_times(&self) -> ObservationTimes {
-        ObservationTimes {
-            cluster: self.observed_at(),
-            drift: self.known.drift_at,
-            git: self.known.git_at(),
-        }
+fn observation_times(status: &ClusterStatus) -> ObservationTimes {
+    ObservationTimes {
+        cluster: status.observed_at(),
+        drift: status.known.drift_at,
+        git: status.known.git_at(),
     }
+}
 
-    /// Returns the next steps as JSON.
-    pub fn next_steps(&self, reader: &Invocation) -> Vec<NextStep> {
-        self.steps()
-            .iter()
-            .map(|step| NextStep::of(step, reader))
-            .collect()
-    }
+/// Returns the next steps as JSON.
+pub fn next_steps(status: &ClusterStatus, reader: &Invocation) -> Vec<NextStep> {
+    status
+        .steps()
+        .iter()
+        .map(|step| NextStep::of(step, reader))
+        .collect()
+}
 
-    fn holds(&self, reader: &Invocation) -> Vec<HoldReport> {
-        self.conditions
-            .iter()
-            .filter_map(|condition| HoldReport::of(condition, self, reader))
-            .collect()
-    }
+fn holds(status: &ClusterStatus, reader: &Invocation) -> Vec<HoldReport> {
+    status
+        .conditions
+        .iter()
+        .filter_map(|condition| HoldReport::of(condition, status, reader))
+        .collect()
 }
 
 impl NextStep {

@@ -43,42 +43,38 @@ impl<'a> MonitorReport<'a> {
     }
 }
 
-impl ClusterStatus {
-    /// Returns the line and the level of `monitor --cluster`. Only the health can raise the level.
-    pub fn finding(&self, now: Timestamp) -> Finding {
-        let health = self.health();
-        let (Some(reading), false) = (self.reading(), self.has(Kind::Unreachable)) else {
-            return Finding::unknown(&health.message);
-        };
+/// Returns the line and the level of `monitor --cluster`. Only the health can raise the level.
+pub fn cluster_finding(status: &ClusterStatus, now: Timestamp) -> Finding {
+    let health = status.health();
+    let (Some(reading), false) = (status.reading(), status.has(Kind::Unreachable)) else {
+        return Finding::unknown(&health.message);
+    };
 
-        // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text to it.
-        let found = monitor::cluster(reading.cluster(), reading.convergence(), now);
-        let mut found = match (self.health_condition().map(Kind::from), health.reason) {
-            // The level of a host's failure grows with the time that the host is late.
-            (Some(Kind::FailedOnHosts | Kind::HostsBroken), _) => {
-                found.with_problem(Level::Ok, &health.message)
-            }
-            (_, Some(HealthReason::Failed)) => {
-                found.replaced(Level::Critical, &format!("Unhealthy: {}", health.message))
-            }
-            (_, Some(HealthReason::RolledBack)) => {
-                found.replaced(Level::Warning, &format!("Degraded: {}", health.message))
-            }
-            (_, Some(HealthReason::NoVerdict)) => found.with_problem(
-                Level::Warning,
-                &self.known.unread().unwrap_or(health.message.into()),
-            ),
-            (_, Some(HealthReason::Reindex)) => found.with_problem(Level::Warning, &health.message),
-            _ => found,
-        };
-        if let Some(suspect) = self.find(Kind::Suspect) {
-            found = found.with_problem(Level::Ok, &format!("suspect: {}", suspect.message()));
+    // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text to it.
+    let found = monitor::cluster(reading.cluster(), reading.convergence(), now);
+    let mut found = match (status.health_condition().map(Kind::from), health.reason) {
+        // The level of a host's failure grows with the time that the host is late.
+        (Some(Kind::FailedOnHosts | Kind::HostsBroken), _) => found.with_problem(Level::Ok, &health.message),
+        (_, Some(HealthReason::Failed)) => {
+            found.replaced(Level::Critical, &format!("Unhealthy: {}", health.message))
         }
-
-        let sync = self.sync();
-        if sync.status == SyncState::Synced || self.has(Kind::NoRepository) {
-            return found;
+        (_, Some(HealthReason::RolledBack)) => {
+            found.replaced(Level::Warning, &format!("Degraded: {}", health.message))
         }
-        found.with_problem(Level::Ok, &sync.text())
+        (_, Some(HealthReason::NoVerdict)) => found.with_problem(
+            Level::Warning,
+            &status.known.unread().unwrap_or(health.message.into()),
+        ),
+        (_, Some(HealthReason::Reindex)) => found.with_problem(Level::Warning, &health.message),
+        _ => found,
+    };
+    if let Some(suspect) = status.find(Kind::Suspect) {
+        found = found.with_problem(Level::Ok, &format!("suspect: {}", suspect.message()));
     }
+
+    let sync = status.sync();
+    if sync.status == SyncState::Synced || status.has(Kind::NoRepository) {
+        return found;
+    }
+    found.with_problem(Level::Ok, &sync.text())
 }

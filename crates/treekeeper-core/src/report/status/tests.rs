@@ -208,7 +208,8 @@ fn released_commit_is_pending_before_the_next_poll() {
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
 
-    let text = ClusterStatus::of(&known).text(
+    let text = super::status_text(
+        &ClusterStatus::of(&known),
         &Default::default(),
         &Default::default(),
         crate::report::reading::Rows::All,

@@ -10,10 +10,12 @@ use axum::response::Response;
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
-use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD, HoldRow, Quotations};
+use treekeeper_core::report::status::Quotations;
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
-use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, ReindexReport};
+use treekeeper_core::status::{
+    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, HoldRow, Kind, ReindexReport,
+};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_sync::operation::Timestamp;

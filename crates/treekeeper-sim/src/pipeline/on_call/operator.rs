@@ -9,6 +9,7 @@ use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _};
 use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::report::status::next_steps;
 use treekeeper_core::status::{ClusterStatus, Kind, State};
 use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
 use treekeeper_model::pauses::{Hold, Pause};
@@ -215,7 +216,7 @@ impl OnCall {
         let mut rows = report.stages.iter().flat_map(|stage| &stage.clusters);
         let differing = rows.find(|row| {
             let status = &statuses[&row.name];
-            row.state != status.state() || row.next_steps != status.next_steps(&Invocation::default())
+            row.state != status.state() || row.next_steps != next_steps(status, &Invocation::default())
         })?;
         facts
             .members

@@ -187,36 +187,3 @@ proptest! {
         prop_assert!(once.lines().all(|line| Content::new(line).indent.is_multiple_of(2)));
     }
 }
-
-#[test]
-fn byte_order_marks_and_line_endings_do_not_affect_results() {
-    use crate::layer::{self, Rules};
-
-    let said = |bytes: Vec<u8>| {
-        let name = "t.zk".to_owned();
-        let files = [Arc::new(SourceFile { name, bytes })];
-        let (desired, mut found) = layer::read(&files, &Rules::default());
-        found.extend(crate::treefile::warnings(
-            &files[0],
-            &Rules::default().secret_names,
-        ));
-        let tree = desired.unwrap().tree;
-        let nodes: Vec<_> = tree
-            .walk()
-            .map(|id| (tree.path(id), tree.content(id).data.to_vec()))
-            .collect();
-        let found: Vec<String> = found.iter().map(Diagnostic::render).collect();
-        let formatted = canonical(&files[0], &ParseLimits::default()).ok();
-        (nodes, found, formatted.map(|text| text.replace("\r\n", "\n")))
-    };
-    for text in [
-        "# é\n/a\n  x = '''1\n2'''\n  day = 2026-01-02\n",
-        "/a : b\n  password = 'hunter2\n",
-        "/secrets\n  x = 2026-01-02\n",
-        "  /a\n/b\n",
-    ] {
-        for variant in treekeeper_testkit::text::variants(text) {
-            assert_eq!(said(variant.clone()), said(text.into()), "{variant:?}");
-        }
-    }
-}

@@ -8,7 +8,6 @@ use super::*;
 use crate::plan::saved::{
     PlanBase, Remaining, SavedFault, SavedOptions, SavedPlan, SavedPlanMetadata, sealed, write,
 };
-use crate::remedies::{Command, saved_fault, sentence};
 
 const COMMIT: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
 const ROOT: &str = "cccccccccccccccccccccccccccccccccccccccc";
@@ -198,40 +197,25 @@ fn saved_plan_digest_detects_edits_but_ignores_whitespace() {
 }
 
 #[test]
-fn invalid_saved_plan_is_rejected_with_a_hint() {
+fn invalid_saved_plan_is_rejected_with_its_fault() {
     let text = text(&plan(&LIVE), &usual());
-    let said = |text: &str| match SavedPlan::read(text) {
-        Ok(_) => "fine".to_owned(),
-        Err(fault) => format!(
-            "{}\nhint: {}",
-            saved_fault(&fault),
-            sentence(&fault.remedy(), Command::Apply)
+    let not_a_plan = |why: &str| SavedFault::NotAPlan(why.to_owned());
+    for (text, fault) in [
+        ("", not_a_plan("line 1, column 0")),
+        ("{\"schema\":1}", not_a_plan("line 1, column 12")),
+        (
+            "{\"kind\":\"\u{202e}x\",\"schema\":1}",
+            not_a_plan(r"the kind field is `\u{202e}x`"),
         ),
-    };
-    insta::assert_snapshot!(said(""), @"
-    the file is not a plan written by `plan --out` (line 1, column 0)
-    hint: pass a file written by `plan --out`
-    ");
-    insta::assert_snapshot!(said("{\"schema\":1}"), @"
-    the file is not a plan written by `plan --out` (line 1, column 12)
-    hint: pass a file written by `plan --out`
-    ");
-    insta::assert_snapshot!(said("{\"kind\":\"\u{202e}x\",\"schema\":1}"), @r"
-    the file is not a plan written by `plan --out` (the kind field is `\u{202e}x`)
-    hint: pass a file written by `plan --out`
-    ");
-    insta::assert_snapshot!(said(&text.replace("\"schema\":1", "\"schema\":2")), @"
-    unsupported schema version 2 (this release supports 1)
-    hint: create a new plan with this release: `treekeeper plan --out FILE`
-    ");
-    insta::assert_snapshot!(said(&text[..text.len() / 2]), @r"
-    the file is not a plan written by `plan --out` (line 17, column 144)
-    hint: pass a file written by `plan --out`
-    ");
-    insta::assert_snapshot!(said(&text.replace("v1", "v2")), @"
-    the digest does not match the content: the file was edited or damaged
-    hint: a saved plan can only be applied unmodified; create a new plan with `treekeeper plan --out FILE`
-    ");
+        (
+            &text.replace("\"schema\":1", "\"schema\":2"),
+            SavedFault::Schema { found: 2 },
+        ),
+        (&text[..text.len() / 2], not_a_plan("line 17, column 144")),
+        (&text.replace("v1", "v2"), SavedFault::Digest),
+    ] {
+        assert_eq!(SavedPlan::read(text), Err(fault));
+    }
 }
 
 /// Whoever approves a plan has read nothing else than what is applied.

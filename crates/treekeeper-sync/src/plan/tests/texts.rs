@@ -14,7 +14,7 @@ fn text_with(plan: &Plan, options: &DisplayOptions<'_>) -> String {
 
 fn text(plan: &Plan) -> String {
     let options = DisplayOptions {
-        orphans_go_by: crate::remedies::ORPHANS_GO_BY,
+        orphans_go_by: "[ownership] ignore releases it, --prune-roots deletes it",
         ..DisplayOptions::default()
     };
     text_with(plan, &options)

@@ -145,16 +145,16 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     );
     for text in [
         said(&reading),
-        status
-            .rows(
-                None,
-                None,
-                crate::report::reading::Rows::All,
-                NOW.parse().unwrap(),
-            )
-            .iter()
-            .map(|(_, text)| text.to_string())
-            .collect(),
+        crate::report::reading::reading_rows(
+            &status,
+            None,
+            None,
+            crate::report::reading::Rows::All,
+            NOW.parse().unwrap(),
+        )
+        .iter()
+        .map(|(_, text)| text.to_string())
+        .collect(),
     ] {
         assert!(
             text.contains("skipped the canary db-1, which was offline"),

@@ -1,4 +1,4 @@
-//! The sentence, the rows and the JSON of a reading.
+//! The rows and the JSON of a reading.
 
 use treekeeper_model::cluster::{HostsNode, StateNode};
 use treekeeper_model::{DataVersion, Observed, Text};
@@ -27,19 +27,6 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
         is_state_gone: false,
         ..ClusterReading::never_synced()
     }
-}
-
-#[test]
-fn summary_sentence_describes_the_cluster_state() {
-    let said = |version, hosts: &[_]| {
-        let observed = ReadingWithRecords::without_records(cluster(version, hosts));
-        sentence(&observed.cluster, &observed.convergence)
-    };
-    insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
-    insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
-    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or a manual edit.");
-    insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true; expected a string, a number, None or False.");
-    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy.");
 }
 
 #[test]
@@ -79,7 +66,7 @@ fn long_host_list_is_summarized_and_names_lagging_hosts() {
         Timestamp::UNIX_EPOCH,
     );
     assert_eq!(
-        report.host_lines(),
+        host_lines(&report),
         [
             ("host", "web-7  v0  behind".into()),
             (

@@ -6,9 +6,10 @@ use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Reason, Revision, phrase, printable, utc};
 use treekeeper_sync::action::Role;
 
-use super::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
+use super::reading_sentence::reading_sentence;
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
+use crate::status::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
 use crate::status::{ClusterStatus, Condition, Kind, State, next};
 
 /// The two ways out of a daemon that is down.
@@ -48,7 +49,7 @@ pub struct HoldRow {
     /// The least role that may run the command through a daemon.
     pub role: Role,
     /// The author, the time and the reason as the end of the row's text.
-    pub(super) origin: Phrase,
+    pub origin: Phrase,
 }
 
 impl HoldRow {
@@ -121,7 +122,8 @@ impl ClusterStatus {
             Is::Pinned(_) | Is::BlockedByPin(_) => ("Rolled back and pinned", None),
             Is::Applying { .. } => (
                 "A sync is incomplete",
-                self.reading().map(|reading| reading.sentence()),
+                self.reading()
+                    .map(|reading| reading_sentence(reading.cluster(), reading.convergence())),
             ),
             Is::Drifted(_) => ("The tree has drifted", Some(self.drift().reported())),
             Is::HostsPaused => ("Host deploys are paused", None),

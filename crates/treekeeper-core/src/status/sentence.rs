@@ -3,6 +3,7 @@
 use treekeeper_model::cluster::StopNote;
 use treekeeper_model::{Phrase, counted, phrase};
 
+use super::reading_sentence::reading_sentence;
 use crate::status::reading::ReadingWithDrift;
 use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
@@ -38,7 +39,7 @@ impl ClusterStatus {
         }
 
         // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
-        let own = reading.sentence();
+        let own = reading_sentence(reading.cluster(), reading.convergence());
         // An unreadable record is also the likely reason why the tree cannot be compared.
         let leading = match self.leading() {
             Some(drift @ Condition::Incomparable(_)) => self.find(Kind::UnreadRecord).or(Some(drift)),

@@ -5,7 +5,7 @@ use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
 
 /// Summarizes the state of a cluster in one sentence.
-pub(super) fn sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase {
+pub(super) fn reading_sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase {
     let condition = condition(cluster, convergence);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
     match cluster.pin() {
@@ -111,4 +111,37 @@ fn stop_sentence(cluster: &ClusterReading) -> Phrase {
         several => phrase!(" {} hosts report errors.", several),
     };
     phrase!("ALL STOP, {}.{}", note, failing)
+}
+
+#[cfg(test)]
+mod tests {
+    use treekeeper_model::cluster::{Host, HostsNode};
+    use treekeeper_model::{DataVersion, Observed, Text};
+
+    use super::*;
+    use crate::observation::ReadingWithRecords;
+
+    #[test]
+    fn summary_sentence_describes_the_cluster_state() {
+        let said = |version: &str, hosts: &[(&str, Option<&str>)]| {
+            let data = format!("{{\"version\":{version}}}");
+            let host = |(name, version): &(&str, Option<&str>)| {
+                Host::new(
+                    *name,
+                    Observed::Known(version.map(|text| ClusterVersion::Text(Text::from(text)))),
+                )
+            };
+            let observed = ReadingWithRecords::without_records(ClusterReading {
+                hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
+                hosts: hosts.iter().map(host).collect(),
+                ..ClusterReading::never_synced()
+            });
+            reading_sentence(&observed.cluster, &observed.convergence)
+        };
+        insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
+        insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
+        insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or a manual edit.");
+        insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true; expected a string, a number, None or False.");
+        insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy.");
+    }
 }

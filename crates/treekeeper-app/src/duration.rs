@@ -34,7 +34,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses the value of a configuration key.
-pub(super) fn duration(key: &str, text: &str) -> Result<Duration, Problem> {
+pub fn duration(key: &str, text: &str) -> Result<Duration, Problem> {
     parse(text).map_err(|wrong| Problem::configuration(format!("{key} = {wrong}")))
 }
 

@@ -31,7 +31,7 @@ pub fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result<Vec<u8
 }
 
 /// Returns the error for a file beyond a size limit.
-pub(crate) fn too_large(bytes_max: usize) -> io::Error {
+pub fn too_large(bytes_max: usize) -> io::Error {
     let limit = match bytes_max % (1 << 20) {
         0 => format!("{} MiB", bytes_max >> 20),
         _ => format!("{bytes_max} bytes"),
@@ -40,17 +40,17 @@ pub(crate) fn too_large(bytes_max: usize) -> io::Error {
 }
 
 /// Returns the bytes of a configuration file, or of a file that it names.
-pub(crate) fn read_settings(path: &Path) -> io::Result<Vec<u8>> {
+pub fn read_settings(path: &Path) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, SETTINGS_BYTES_MAX)
 }
 
 /// Returns the text of such a file without a byte order mark, with LF line endings.
-pub(crate) fn read_clean(path: &Path) -> io::Result<String> {
+pub fn read_clean(path: &Path) -> io::Result<String> {
     clean_text(read_settings(path)?)
 }
 
 /// Returns the text of `bytes` without a byte order mark, with LF line endings.
-pub(crate) fn clean_text(bytes: Vec<u8>) -> io::Result<String> {
+pub fn clean_text(bytes: Vec<u8>) -> io::Result<String> {
     let cleaned = match clean(&bytes) {
         Cow::Owned(cleaned) => cleaned,
         Cow::Borrowed(_) => bytes,
@@ -59,7 +59,7 @@ pub(crate) fn clean_text(bytes: Vec<u8>) -> io::Result<String> {
 }
 
 /// Returns the bytes as text.
-pub(crate) fn utf8(bytes: Vec<u8>) -> io::Result<String> {
+pub fn utf8(bytes: Vec<u8>) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the file is not UTF-8"))
 }
 

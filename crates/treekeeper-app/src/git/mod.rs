@@ -60,7 +60,7 @@ pub use mask::without_user;
 pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, RETRIES, RETRY_PAUSE, ReadLimits};
 pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
-pub(crate) use read::{is_layer_file, is_tree_file};
+pub use read::{is_layer_file, is_tree_file};
 pub use server_path::{commit_page, is_work_tree, repository_name, server_path};
 pub use text::escape;
 pub use url::GitUrl;

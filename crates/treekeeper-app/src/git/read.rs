@@ -235,12 +235,12 @@ pub fn is_settings_file(name: &[u8]) -> bool {
 }
 
 /// Returns whether a file of this name is a tree file.
-pub(crate) fn is_tree_file(name: &[u8]) -> bool {
+pub fn is_tree_file(name: &[u8]) -> bool {
     name.ends_with(b".zk") || name.ends_with(b".zkx")
 }
 
 /// Returns whether a file of this name is a tree file or a repository file, which are read without a mount.
-pub(crate) fn is_layer_file(name: &[u8]) -> bool {
+pub fn is_layer_file(name: &[u8]) -> bool {
     is_tree_file(name) || is_settings_file(name)
 }
 

@@ -31,7 +31,7 @@ use crate::progress::{NOTE, Progress};
 pub struct Session {
     pub(super) client: Client,
     pub(super) request_timeout: Duration,
-    pub(crate) jute_maxbuffer: usize,
+    pub jute_maxbuffer: usize,
     /// The configured hosts' znode, and whether it overrides the one that the cluster names.
     pub(super) hosts: (Option<HostsPath>, bool),
     /// As in [`SessionOptions`].

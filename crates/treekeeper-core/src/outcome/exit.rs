@@ -112,7 +112,7 @@ impl Exit {
 }
 
 /// Returns the exit code, the code and the reason of an operation that succeeded but whose steps did not.
-pub(crate) fn follow_up_failure(receipt: &Receipt) -> Option<(Exit, Code, &str)> {
+pub fn follow_up_failure(receipt: &Receipt) -> Option<(Exit, Code, &str)> {
     match &receipt.follow_up.end {
         _ if !receipt.outcome.is_success() => None,
         FollowUpEnd::Done => None,

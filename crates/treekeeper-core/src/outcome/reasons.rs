@@ -10,7 +10,7 @@ use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
 use crate::outcome::OutcomeWord;
 use crate::outcome::blockers::{Reason, reasons};
 
-pub(crate) fn word(outcome: &Outcome) -> OutcomeWord {
+pub fn word(outcome: &Outcome) -> OutcomeWord {
     match outcome {
         Outcome::InSync => OutcomeWord::SameVersion,
         Outcome::Planned => OutcomeWord::Planned,
@@ -25,7 +25,7 @@ pub(crate) fn word(outcome: &Outcome) -> OutcomeWord {
 }
 
 /// Returns the reasons for the outcome; for a plan, the blockers of a sync.
-pub(crate) fn sentences(receipt: &Receipt) -> Vec<Phrase> {
+pub fn sentences(receipt: &Receipt) -> Vec<Phrase> {
     let reported = |blockers: &[Blocker]| {
         let reported =
             |reason: Reason| std::iter::once(reason.text).chain(reason.details.into_iter().map(Phrase::from));
@@ -46,7 +46,7 @@ pub(crate) fn sentences(receipt: &Receipt) -> Vec<Phrase> {
 }
 
 /// Returns the codes of the reasons, each once.
-pub(crate) fn codes(receipt: &Receipt) -> Vec<Code> {
+pub fn codes(receipt: &Receipt) -> Vec<Code> {
     let mut codes: Vec<Code> = match &receipt.outcome {
         Outcome::InSync | Outcome::Applied => Vec::new(),
         Outcome::Planned => {

@@ -199,7 +199,7 @@ impl Member {
     }
 
     /// Returns the stops that the cluster is known to store.
-    pub(crate) fn known_stops(&self) -> &[FleetStop] {
+    pub fn known_stops(&self) -> &[FleetStop] {
         self.stops
             .as_ref()
             .and_then(Observed::partial)

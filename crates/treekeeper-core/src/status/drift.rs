@@ -192,7 +192,7 @@ impl Compared {
 }
 
 /// Returns `, 2 ACLs`, to follow other counts; nothing if there are none.
-pub(crate) fn and_acls(count: usize) -> String {
+pub fn and_acls(count: usize) -> String {
     match count {
         0 => String::new(),
         count => format!(", {}", counted(count, "ACL")),

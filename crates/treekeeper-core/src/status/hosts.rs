@@ -69,7 +69,7 @@ pub fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
 }
 
 /// Returns whether a host is not known to run the version that it should.
-pub(crate) fn is_behind(host: &Host, cluster: &ClusterReading) -> bool {
+pub fn is_behind(host: &Host, cluster: &ClusterReading) -> bool {
     expected(cluster).is_some_and(|expected| !host.runs(&expected))
 }
 

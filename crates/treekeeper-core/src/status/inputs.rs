@@ -298,7 +298,7 @@ impl StatusInputs {
     }
 
     /// Returns the commit that the stage has released, unless it is deployed.
-    pub(crate) fn pending_release(&self) -> Option<&Revision> {
+    pub fn pending_release(&self) -> Option<&Revision> {
         let current = self.reading()?.cluster().current();
         self.released
             .as_ref()

@@ -32,7 +32,7 @@ pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
 pub use without_data::facts_without_data;
-pub(crate) use without_data::{STEP_FAILED, WITHHELD};
+pub use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;

@@ -213,7 +213,7 @@ impl State {
     }
 
     /// Returns the key that sorts the most troubled state first.
-    pub(crate) fn rank(self) -> impl Ord {
+    pub fn rank(self) -> impl Ord {
         (!self.is_troubled(), self)
     }
 }

@@ -121,7 +121,7 @@ impl ReadingWithDrift {
     }
 
     /// Returns the znodes that ACLs forbid reading.
-    pub(crate) fn denied(&self) -> Vec<String> {
+    pub fn denied(&self) -> Vec<String> {
         let records = self
             .observation
             .record_faults()
@@ -136,7 +136,7 @@ impl ReadingWithDrift {
     }
 
     /// Returns whether the causes of a refusal with these codes have all ended, as far as the cluster shows.
-    pub(crate) fn has_lifted(&self, codes: &[Code]) -> bool {
+    pub fn has_lifted(&self, codes: &[Code]) -> bool {
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !self.stopped,
             Code::PINNED => self.cluster().pin().is_none(),
@@ -215,7 +215,7 @@ impl ReadingWithDrift {
     }
 
     /// Returns whether hosts are told to run something other than the deployed commit.
-    pub(crate) fn names_another_version(&self) -> bool {
+    pub fn names_another_version(&self) -> bool {
         let named = self
             .observation
             .cluster

@@ -151,7 +151,7 @@ impl ClusterStatus {
     }
 
     /// Returns the condition that determines the health.
-    pub(crate) fn health_condition(&self) -> Option<&Condition> {
+    pub fn health_condition(&self) -> Option<&Condition> {
         self.first(|row| row.health).map(|(condition, _)| condition)
     }
 

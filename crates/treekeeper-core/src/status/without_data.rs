@@ -17,8 +17,8 @@ use crate::observation::ReadingWithRecords;
 use crate::promotion::{Facts, Ledger, Verdict};
 
 /// The text in place of a cause.
-pub(crate) const WITHHELD: &str = "the cause is shown only with a token";
-pub(crate) const STEP_FAILED: &str = "a reload or a command failed";
+pub const WITHHELD: &str = "the cause is shown only with a token";
+pub const STEP_FAILED: &str = "a reload or a command failed";
 
 impl ClusterStatus {
     /// Returns the status without anything that can quote the data of znodes.

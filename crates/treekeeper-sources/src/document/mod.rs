@@ -113,7 +113,7 @@ pub fn too_many_marks(bytes: &[u8], marks_max: u64) -> Option<String> {
 
 impl SyntaxError {
     /// Returns the error of a malformed document.
-    pub(crate) fn new(at: usize, message: impl Into<String>) -> SyntaxError {
+    pub fn new(at: usize, message: impl Into<String>) -> SyntaxError {
         SyntaxError {
             at,
             message: message.into(),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::SyntaxError;
 
 /// The only characters that Java takes for white space.
-pub(crate) const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+pub const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
 /// Stands for an invalid byte in a comment. It takes one byte too, so the offsets of the file stay valid.
 const SUBSTITUTE: char = '\u{1a}';

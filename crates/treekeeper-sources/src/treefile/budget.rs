@@ -53,7 +53,7 @@ impl Budget {
     }
 
     /// Runs work of which a part was paid in advance, and adds only its cost beyond that part.
-    pub(crate) fn with_advance<T>(&self, advance: u64, work: impl FnOnce(&Budget) -> T) -> T {
+    pub fn with_advance<T>(&self, advance: u64, work: impl FnOnce(&Budget) -> T) -> T {
         let before = self.spent();
         let own = Budget::resumed(self.limit, before.saturating_sub(advance));
         let result = work(&own);

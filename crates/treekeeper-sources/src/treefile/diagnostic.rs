@@ -33,7 +33,7 @@ pub struct Diagnostic {
     pub help: Option<String>,
 }
 /// Returns the findings for warnings about one file. No finding has an excerpt, which may hold a secret.
-pub(crate) fn file_findings(warnings: impl Iterator<Item = (Diagnostic, Affected)>) -> Vec<FileFinding> {
+pub fn file_findings(warnings: impl Iterator<Item = (Diagnostic, Affected)>) -> Vec<FileFinding> {
     // Counting the lines for each warning would take quadratic time.
     let mut line_ends: Option<Vec<usize>> = None;
     let finding = |(warning, affects): (Diagnostic, Affected)| {

@@ -13,7 +13,7 @@ const MARKER_LENGTH_MIN: usize = 7;
 
 /// The output of a git filter, which a commit holds in place of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct GitFilterOutput {
+pub struct GitFilterOutput {
     pub code: Code,
     /// A description of the output, as a noun phrase.
     pub what: &'static str,
@@ -51,7 +51,7 @@ fn is_lfs_pointer(file: &[u8]) -> bool {
 }
 
 /// Returns whether an unindented line is one of git's conflict markers.
-pub(crate) fn is_conflict_marker(line: &str) -> bool {
+pub fn is_conflict_marker(line: &str) -> bool {
     let Some(sign @ (b'<' | b'|' | b'=' | b'>')) = line.bytes().next() else {
         return false;
     };
@@ -62,7 +62,7 @@ pub(crate) fn is_conflict_marker(line: &str) -> bool {
 /// Returns the line of the first marker, if a text has both sides of an unresolved conflict.
 ///
 /// A single marker may be intentional: a row of equal signs underlines a heading.
-pub(crate) fn unresolved_conflict(text: &[u8]) -> Option<Range<usize>> {
+pub fn unresolved_conflict(text: &[u8]) -> Option<Range<usize>> {
     const FIRST: &[u8] = b"\n<<<<<<<";
     let begin = if text.starts_with(&FIRST[1..]) {
         0

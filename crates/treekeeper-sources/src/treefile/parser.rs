@@ -43,7 +43,7 @@ pub fn parse_with(
 }
 
 /// Like `parse_with`, for one of several files that share a budget. Parsing ends where the budget does.
-pub(crate) fn parse_within(
+pub fn parse_within(
     source: Arc<SourceFile>,
     limits: &ParseLimits,
     files: &FileValues,

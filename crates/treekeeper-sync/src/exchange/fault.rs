@@ -69,7 +69,7 @@ impl Fault {
     }
 
     /// Returns the fault for a refused request.
-    pub(super) fn refused(action: &'static str, path: impl Into<String>, cause: OpFault) -> Fault {
+    pub fn refused(action: &'static str, path: impl Into<String>, cause: OpFault) -> Fault {
         Fault::Refused {
             action,
             path: path.into(),

@@ -46,7 +46,7 @@ use treekeeper_model::{
 };
 
 pub use added::added;
-pub(crate) use alignment::align;
+pub use alignment::align;
 pub use alignment::similarity;
 pub use batch::{Batch, BatchLimits, JUTE_MAXBUFFER, TooLarge, WireSizes, batches, independent};
 pub use between::between;
@@ -158,7 +158,7 @@ impl Change {
     }
 
     /// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
-    pub(crate) fn sort(changes: &mut Vec<Change>) {
+    pub fn sort(changes: &mut Vec<Change>) {
         let rank = |change: &Change| match change {
             Change::Create { .. } => 0,
             Change::Set { .. } => 1,

@@ -1,7 +1,10 @@
-//! The lowest crate of treekeeper's pure core: the data types, and the codes of errors and warnings.
+//! The data types that all other crates share: paths, values, trees, ACLs, stored records, errors and their codes.
+//!
+//! This crate is pure, and knows no other crate of treekeeper. It names no command or flag.
 //!
 //! Start with [`Tree`], which holds both the [`DesiredTree`] of a commit and the [`LiveTree`] in ZooKeeper. Then read
-//! [`cluster::ClusterReading`] for `/hosts` and the state, and [`Observed`] for records that cannot be read.
+//! [`cluster::ClusterReading`] for `/hosts` and the state, [`Observed`] for records that cannot be read, and [`Problem`]
+//! for errors. [`code`] has the code of every error and warning.
 
 pub mod code;
 mod commit;
@@ -9,7 +12,6 @@ mod errors;
 mod options;
 mod records;
 pub mod remedy;
-pub mod secrets;
 mod strings;
 mod values;
 mod znodes;
@@ -34,9 +36,6 @@ pub use records::{
     audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
     reindex, rewind, safeguards, skipped,
 };
-pub use secrets::ciphertext::Ciphertext;
-pub use secrets::keyed_hash::{HashKey, hmac};
-pub use secrets::redaction::{Redaction, is_redacted};
 pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, SpanKind};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{self, DisplayOptions, Secrets};

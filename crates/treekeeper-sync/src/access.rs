@@ -9,7 +9,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
-use treekeeper_model::{from_hex, hex, hmac};
+use treekeeper_model::{from_hex, hex};
+use treekeeper_secrets::hmac;
 
 use crate::action::Role;
 

@@ -11,12 +11,12 @@ pub mod rollout;
 pub mod slot;
 
 use jiff::Timestamp;
+use monitor::Status;
 use treekeeper_model::cluster::{CarriedVersion, HostsNode};
-use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Text, Value, encode, printable};
+use treekeeper_secrets::masked_text;
 
 use crate::convergence::restore::SeenWrites;
-use monitor::Status;
 
 /// The status while a deploy has to wait: nothing of the version is there yet.
 pub const WAITING: &str = "waiting";

@@ -8,10 +8,10 @@ use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::secrets::{MASK, SecretNames, looks_secret};
 use treekeeper_model::{
     Overlay, Problem, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
 };
+use treekeeper_secrets::{MASK, SecretNames, looks_secret};
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
 use treekeeper_sources::treefile::{self, Diagnostic, FileTree};

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use tempfile::NamedTempFile;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Problem, SourceFile};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits};
 
 use crate::files::file_error::FileError;

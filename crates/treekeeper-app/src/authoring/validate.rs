@@ -7,8 +7,8 @@ use std::sync::Arc;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,

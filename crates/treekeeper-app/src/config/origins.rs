@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::Problem;
-use treekeeper_model::secrets::{MASK, masked_text};
+use treekeeper_secrets::{MASK, masked_text};
 
 use super::catalogue::{KeyEntry, keys, sections};
 use super::clusters::Sources;

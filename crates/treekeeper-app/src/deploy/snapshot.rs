@@ -8,8 +8,8 @@ use std::path::Path;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Problem, RESERVED_ROOTS, Redaction, ZnodePath, printable, utc};
+use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, printable, utc};
+use treekeeper_secrets::{Redaction, SecretNames};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 use treekeeper_sync::snapshot::Snapshot;
 

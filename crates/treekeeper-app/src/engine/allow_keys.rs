@@ -72,7 +72,7 @@ impl AllowKeys {
         };
         Ok(Allowance {
             allowed,
-            shown_reason: treekeeper_model::secrets::masked_text(&reason),
+            shown_reason: treekeeper_secrets::masked_text(&reason),
             reason,
         })
     }

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use treekeeper_model::HashKey;
+use treekeeper_secrets::HashKey;
 
 /// Writes a new file beside `file` and renames it, so that readers never see a partial file.
 ///

@@ -4,8 +4,8 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::secrets::Neighbors;
 use treekeeper_model::{LiveNode, LiveTree, Ownership, Problem, Properties, ZnodePath, decode};
+use treekeeper_secrets::Neighbors;
 use treekeeper_sync::operation::{Depth, Scope};
 
 use crate::zk::{self, Session, ZkError};

@@ -24,8 +24,8 @@ use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_sources::layer::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,

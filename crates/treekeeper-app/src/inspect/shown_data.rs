@@ -1,10 +1,10 @@
 //! The data of a live znode as the Tree and Search show them, with the same masks as a plan.
 
 use treekeeper_model::backup::is_backup;
-use treekeeper_model::secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_model::{
     DesiredTree, LiveTree, NodeData, Problem, Revision, SecretPaths, ZnodePath, decode, printable,
 };
+use treekeeper_secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_sync::plan::display::property_text;
 use treekeeper_sync::plan::json::write_data;
 use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use treekeeper_core::report::blame::{LiveWord, PlaceReport, PropertyReport};
-use treekeeper_model::secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_model::{DesiredTree, Properties, Text, Value, ZnodePath, decode, encode, printable};
+use treekeeper_secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_sources::layer::{NodeOrigins, Origin};
 use treekeeper_sync::plan::display::property_text;
 use treekeeper_sync::plan::text_view::numbered_lines;

@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::{ActionState, Conclusion};
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sync::operation::Depth;
 use treekeeper_sync::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 

@@ -10,8 +10,8 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

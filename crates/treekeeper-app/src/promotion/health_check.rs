@@ -9,8 +9,8 @@ use tokio::sync::Mutex;
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Stage, WatchRules};
 use treekeeper_core::report::findings::Finding;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Problem, Revision, quoted};
+use treekeeper_secrets::SecretNames;
 
 use crate::config::Config;
 use crate::deploy::hooks::HookEnvironment;

@@ -16,8 +16,8 @@ use treekeeper_core::status::next;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{Failure, Intent, Problem};
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
     SyncBody,

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{ZnodePath, printable, quoted};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sync::convergence::rollout::Parallel;
 
 use super::agent_file::FileSettings;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::follow_up::Reload;
-use treekeeper_model::secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_model::{SecretPaths, ZnodePath};
+use treekeeper_secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::solr::{Configsets, FileSet, SolrCloud, SolrMessage};

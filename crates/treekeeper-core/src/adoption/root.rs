@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_model::sequential::{sequence_glob, sequence_prefix};
 use treekeeper_model::{
     KeyOrder, Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo,
     json_layout, printable, spring, survives_as_properties,
 };
+use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{PrintOptions, export, is_zc_zk_tree};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use treekeeper_model::pauses::{Hold, Pause, RESTORED};
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{Problem, ZnodePath, utc};
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
 use super::connection::{ClusterClient, Connection};

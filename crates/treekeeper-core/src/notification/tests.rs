@@ -4,8 +4,8 @@ use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
 };
 use treekeeper_model::follow_up::StepFailure;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;

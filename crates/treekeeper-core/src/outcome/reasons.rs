@@ -2,7 +2,7 @@
 
 use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};

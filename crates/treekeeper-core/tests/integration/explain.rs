@@ -16,11 +16,11 @@ use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     BranchChoice, ClusterVersion, Overlay, Ownership, OwnershipRule, Relation, Revision, RuleSource, Share,
     SourceFile, TargetBranch, Text, Value, ZnodePath,
 };
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
 use treekeeper_sources::layer::{

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use treekeeper_app::files::private_file::replace_with_mode;
 use treekeeper_app::system::punch_hole;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 
 /// The file's name in the run directory.
 pub const OUTPUT: &str = "output.log";

@@ -11,7 +11,7 @@ use treekeeper_app::http::{Address, Call, Client};
 use treekeeper_app::program::{Output, Program};
 use treekeeper_app::settings::notify::Channel;
 use treekeeper_core::notification::{Content, DeliveryOutcome, Message, News, Notification, chat_text};
-use treekeeper_model::hmac;
+use treekeeper_secrets::hmac;
 use treekeeper_sync::operation::Timestamp;
 
 use super::forge;

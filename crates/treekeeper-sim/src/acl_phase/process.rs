@@ -8,8 +8,8 @@ use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Relation, Revision, SourceFile, Tree, ZnodePath};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::exchange::{
     Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{HashKey, OnDrift, Overlay};
+use treekeeper_model::{OnDrift, Overlay};
+use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
 

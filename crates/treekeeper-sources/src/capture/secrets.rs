@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
 use treekeeper_model::{
     DesiredTree, Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, SourceFile, ZnodePath,
     encode, file_path,
 };
+use treekeeper_secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
 
 use super::editor::{DriftedZnode, Editor};
 use super::shared_json;

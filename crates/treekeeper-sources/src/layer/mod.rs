@@ -28,8 +28,8 @@ use std::sync::Arc;
 
 use smart_default::SmartDefault;
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, SourceFile, ZnodePath};
+use treekeeper_secrets::SecretNames;
 
 use crate::treefile::budget::Budget;
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits};

@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     KeyOrder, LiveTree, NodeId, Properties, SharedBytes, SourceFile, ZnodePath, decode, encode, file_path,
     is_of_zc_zk, survives_as_properties,
 };
+use treekeeper_secrets::SecretNames;
 
 use super::lines::{Line, read_back};
 use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};

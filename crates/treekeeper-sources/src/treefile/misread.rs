@@ -5,8 +5,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_model::secrets::{SecretNames, is_secret_place, looks_secret};
 use treekeeper_model::{Affected, FileFinding, SourceFile, ZnodePath};
+use treekeeper_secrets::{SecretNames, is_secret_place, looks_secret};
 
 use super::diagnostic::file_findings;
 use super::lines::{self, Line};

@@ -5,8 +5,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use treekeeper_model::secrets::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
 use treekeeper_model::text_file::text_start;
+use treekeeper_secrets::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
 
 use super::lines::{self, Line};
 use super::statements;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use treekeeper_model::SourceFile;
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 
 use super::lines::{self, Line};
 use super::misread::misread_values;

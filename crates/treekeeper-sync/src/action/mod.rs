@@ -17,8 +17,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{NAMED_MAX, Reason, ZnodePath, listed, printable};
+use treekeeper_secrets::masked_reason;
 
 pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,

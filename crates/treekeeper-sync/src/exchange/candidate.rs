@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use treekeeper_model::lock_queue::{CandidateStat, Contender, Queue};
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
+use treekeeper_secrets::SecretNames;
 
 use super::{
     Created, Delivery, Exchange, ExchangeStep, Fault, Found, NewNode, Prepare, Read, Stat, ZkReply, ZkRequest,

@@ -9,11 +9,11 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::secrets::{MASK, SecretNames};
 use treekeeper_model::{
     ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
     decode, printable, write_json,
 };
+use treekeeper_secrets::{MASK, SecretNames};
 
 use super::{Exchange, ExchangeStep, Fault, FollowLinks, Found, LinkCache, Need, Read, ZkReply, ZkRequest};
 use crate::operation::{Depth, OpFault, Scope};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use treekeeper_model::links::{KnownZnodes, LinkError};
-use treekeeper_model::secrets::without_hashes;
 use treekeeper_model::{Properties, ZnodePath, decode};
+use treekeeper_secrets::without_hashes;
 
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
 

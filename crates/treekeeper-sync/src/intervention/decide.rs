@@ -5,11 +5,11 @@ use treekeeper_model::cluster::{
     CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{
     ClusterVersion, DataVersion, Failure, Observed, Properties, Revision, Text, Value, ZnodePath, encode,
     json_value, utc, write_json,
 };
+use treekeeper_secrets::masked_reason;
 
 use super::{Command, Ending, Refusal};
 use crate::gate::{HostConvergence, HostRules};

@@ -4,8 +4,8 @@ use std::fmt::Write;
 
 use insta::assert_snapshot;
 use treekeeper_model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{DataVersion, FailureKind, Observed, Revision, Zxid};
+use treekeeper_secrets::masked_reason;
 
 use super::*;
 

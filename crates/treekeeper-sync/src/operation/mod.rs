@@ -27,7 +27,8 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::{DesiredNode, Intent, Layers, Redaction, Tree};
+use treekeeper_model::{DesiredNode, Intent, Layers, Tree};
+use treekeeper_secrets::Redaction;
 use treekeeper_sources::layer::Rules;
 
 use self::progress::Progress;

@@ -22,11 +22,11 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::history::Entry;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     Bump, ClusterVersion, DataVersion, Failure, FailureKind, Intent, LiveNode, LiveTree, Observed, OnDrift,
     Overlay, Relation, Revision, SourceFile, Text, Tree, ZnodePath, Zxid,
 };
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::LayerLimits;
 use treekeeper_sources::treefile::ParseLimits;
 

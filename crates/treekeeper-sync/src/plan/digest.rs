@@ -5,8 +5,8 @@
 //! that look secret are masked, so that a digest can't be used to guess passwords.
 
 use sha2::{Digest, Sha256};
-use treekeeper_model::secrets::MASK;
 use treekeeper_model::{LiveTree, ZnodePath, decode, hex};
+use treekeeper_secrets::MASK;
 
 use super::json::{string, text, write_value};
 use super::{Change, Plan, Secrets};
@@ -81,8 +81,8 @@ fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::secrets::SecretNames;
     use treekeeper_model::{DataVersion, LiveNode, Tree, Zxid};
+    use treekeeper_secrets::SecretNames;
 
     use super::*;
 

@@ -14,10 +14,10 @@ use super::property::{PropertyChange, property_changes};
 pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     NAMED_MAX, NAMED_REVIEW_MAX, Phrase, Text, Value, ZnodePath, decode_verbatim, listed, phrase,
 };
+use treekeeper_secrets::SecretNames;
 
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,

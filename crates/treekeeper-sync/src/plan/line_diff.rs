@@ -257,8 +257,7 @@ fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<NumberedLine>, Vec<String>
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::HashKey;
-    use treekeeper_model::secrets::SecretNames;
+    use treekeeper_secrets::{HashKey, SecretNames};
 
     use super::*;
 

@@ -40,10 +40,10 @@ mod versions;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::secrets::Neighbors;
 use treekeeper_model::{
     DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid, counted,
 };
+use treekeeper_secrets::Neighbors;
 
 pub use added::added;
 pub use alignment::align;

@@ -5,8 +5,8 @@
 
 use std::cmp::Ordering;
 
-use treekeeper_model::secrets::can_mark_siblings;
 use treekeeper_model::{Properties, Text, Value, decode_verbatim};
+use treekeeper_secrets::can_mark_siblings;
 
 /// A property that differs.
 #[derive(Clone, Debug, PartialEq)]

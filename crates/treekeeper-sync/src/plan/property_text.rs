@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
-use treekeeper_model::secrets::MASK;
-use treekeeper_model::{Text, Value, is_redacted, json_value_verbatim};
+use treekeeper_model::{Text, Value, json_value_verbatim};
+use treekeeper_secrets::{MASK, is_redacted};
 
 use self::lists::{ItemChange, item_changes};
 use super::line_diff::Sign;

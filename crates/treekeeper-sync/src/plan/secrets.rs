@@ -1,14 +1,14 @@
 //! Masking of secret values in a plan.
 //!
-//! `treekeeper_model::secrets` decides which values count as secrets.
+//! `treekeeper_secrets` decides which values count as secrets.
 
 use std::borrow::Cow;
 
-use treekeeper_model::secrets::{
-    MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
+use treekeeper_model::{Text, Value, ZnodePath, write_json};
+use treekeeper_secrets::{
+    HashKey, MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };
-use treekeeper_model::{HashKey, Text, Value, ZnodePath, write_json};
 
 /// The number of digits shown of a hash.
 pub(super) const DIGITS: usize = 8;

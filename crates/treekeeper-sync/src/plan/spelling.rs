@@ -133,7 +133,7 @@ fn hidden(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::secrets::SecretNames;
+    use treekeeper_secrets::SecretNames;
 
     use super::*;
 

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use similar::DiffOp;
-use treekeeper_model::{Text, Value, is_redacted};
+use treekeeper_model::{Text, Value};
+use treekeeper_secrets::is_redacted;
 
 use super::Secrets;
 use super::alignment::align;

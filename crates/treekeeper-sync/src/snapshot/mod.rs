@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{LiveNode, LiveTree, NodeId, Redaction, Tree, ZnodePath};
+use treekeeper_model::{LiveNode, LiveTree, NodeId, Tree, ZnodePath};
+use treekeeper_secrets::Redaction;
 
 pub use read::SnapshotError;
 

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
 use treekeeper_model::{
-    ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Observed, Redaction, Text, Tree, Value,
-    ZnodePath, Zxid, from_hex, json_value, printable, write_json,
+    ClusterVersion, DataVersion, LiveNode, LiveTree, Observed, Text, Tree, Value, ZnodePath, Zxid, from_hex,
+    json_value, printable, write_json,
 };
+use treekeeper_secrets::{HashKey, Redaction};
 
 use super::{FORMAT, SCHEMA, Snapshot};
 

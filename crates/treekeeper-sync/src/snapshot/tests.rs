@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
 use treekeeper_model::{
-    ClusterVersion, DataVersion, DesiredNode, DesiredTree, HashKey, LiveNode, LiveTree, Observed, Redaction,
-    Revision, RootScope, Text, Tree, ZnodePath, Zxid,
+    ClusterVersion, DataVersion, DesiredNode, DesiredTree, LiveNode, LiveTree, Observed, Revision, RootScope,
+    Text, Tree, ZnodePath, Zxid,
 };
+use treekeeper_secrets::{HashKey, Redaction};
 
 use super::Snapshot;
 use crate::plan::{Change, DiffOptions, diff};

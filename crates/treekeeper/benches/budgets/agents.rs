@@ -15,7 +15,7 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::{Agent, BEGUN};
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::wire::client::chroot_on;
 

@@ -8,7 +8,7 @@ use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
 use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::Problem;
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::remedies::{Command, sentences};
 

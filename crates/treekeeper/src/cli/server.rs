@@ -12,8 +12,8 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_model::secrets::masked_reason;
 use treekeeper_model::{Problem, phrase, printable};
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::global::Global;

@@ -11,7 +11,7 @@ use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::secrets::masked_reason;
+use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::action::ActionArgs;

@@ -12,8 +12,8 @@ use std::fmt::Write;
 use std::process::Command;
 use std::sync::Arc;
 
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, SourceFile, Tree, ZnodePath};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};
 use treekeeper_sources::treefile;

@@ -24,8 +24,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, Mount, OnDrift, Overlay};
+use treekeeper_secrets::SecretNames;
 
 use crate::zk::SessionOptions;
 

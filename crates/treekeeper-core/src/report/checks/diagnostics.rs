@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
 use treekeeper_model::counted;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::report::line::Line;

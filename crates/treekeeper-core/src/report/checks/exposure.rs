@@ -7,8 +7,8 @@ use serde::Serialize;
 use strum::IntoStaticStr;
 use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, READ, WRITE};
 use treekeeper_model::backup::is_part_without_data;
-use treekeeper_model::secrets::{SecretNames, has_secrets};
 use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, counted, printable};
+use treekeeper_secrets::{SecretNames, has_secrets};
 
 use super::enforcement::Enforcement;
 

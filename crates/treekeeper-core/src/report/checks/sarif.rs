@@ -6,7 +6,7 @@
 use std::path::{Component, Path};
 
 use serde_json::{Value, json};
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::diagnostic::escape;
 use treekeeper_sources::treefile::{Diagnostic, Label};
 

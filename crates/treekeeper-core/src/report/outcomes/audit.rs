@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::{masked_reason, masked_text};
 use treekeeper_model::{CommandSpan, Phrase, Reason, counted, printable, utc};
+use treekeeper_secrets::{masked_reason, masked_text};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 

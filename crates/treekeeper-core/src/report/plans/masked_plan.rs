@@ -4,8 +4,8 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Failure, HashKey, ZnodePath};
+use treekeeper_model::{Failure, ZnodePath};
+use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};

@@ -16,7 +16,7 @@ pub(super) use issuer::{Rejection, shown};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use treekeeper_app::settings::oidc::OidcSettings;
-use treekeeper_model::hmac;
+use treekeeper_secrets::hmac;
 use treekeeper_sync::access::TokenHolder;
 use treekeeper_sync::access::claims::{self, Claims};
 

@@ -6,10 +6,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{
-    Affected, Ciphertext, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath,
-};
+use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath};
+use treekeeper_secrets::{Ciphertext, SecretNames};
 
 use super::{Finding, content};
 use crate::document::{Document, Format, entities};

@@ -8,10 +8,10 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
 use serde_json::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::{
+use treekeeper_model::{ContentFault, Encrypted, SharedBytes, ZnodePath, printable};
+use treekeeper_secrets::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
 };
-use treekeeper_model::{ContentFault, Encrypted, SharedBytes, ZnodePath, printable};
 
 use super::Rule;
 use crate::document::outline::{self, OutlineNode};

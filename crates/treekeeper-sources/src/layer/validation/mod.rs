@@ -28,11 +28,11 @@ pub use wildcards::wildcard_warning;
 use treekeeper_model::code::Code;
 use treekeeper_model::dubbo::{RuleKind, is_center};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     Affected, DesiredTree, Encrypted, FileFinding, NodeId, Ownership, SharedBytes, ZnodePath, file_path,
     json_fault, printable,
 };
+use treekeeper_secrets::SecretNames;
 
 use self::content::Inspector;
 use crate::document::{Document, Format};

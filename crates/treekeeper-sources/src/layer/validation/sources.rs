@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::secrets::{MASK, has_secrets};
 use treekeeper_model::{Layout, Mount, SourceFile, file_path};
+use treekeeper_secrets::{MASK, has_secrets};
 
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};

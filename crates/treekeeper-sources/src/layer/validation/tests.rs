@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 use treekeeper_model::SourceFile;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 
 use super::*;
 use crate::layer::{self, DeclaredMount, MountedFile, Rules};

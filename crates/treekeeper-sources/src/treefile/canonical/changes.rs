@@ -6,8 +6,8 @@
 use std::iter;
 use std::ops::Range;
 
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::text_file::{readable, text_start};
+use treekeeper_secrets::SecretNames;
 
 use crate::treefile::diagnostic::shown_line;
 use crate::treefile::secrets::secrets_in_file;

@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::secrets::{MASK, SecretNames, apart, secret_in_broken_line};
 use treekeeper_model::text_file::text_start;
 use treekeeper_model::unprintable;
+use treekeeper_secrets::{MASK, SecretNames, apart, secret_in_broken_line};
 
 use super::{Diagnostic, Label};
 use crate::treefile::secrets::secrets_in_line;
@@ -362,7 +362,7 @@ mod tests {
     use std::sync::Arc;
 
     use treekeeper_model::SourceFile;
-    use treekeeper_model::secrets::SecretNames;
+    use treekeeper_secrets::SecretNames;
 
     use crate::treefile::{ParseLimits, parse};
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{
-    Bump, Ciphertext, DesiredNode, DesiredTree, Failure, Ownership, OwnershipRule, RuleSource, SecretPaths,
-    Share, Tree, printable,
+    Bump, DesiredNode, DesiredTree, Failure, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Tree,
+    printable,
 };
+use treekeeper_secrets::Ciphertext;
 
 use super::{Deployment, Evaluated};
 use crate::operation::read::Reading;

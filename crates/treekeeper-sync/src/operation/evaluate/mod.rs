@@ -7,7 +7,8 @@ mod roots;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{Bump, DesiredTree, Redaction};
+use treekeeper_model::{Bump, DesiredTree};
+use treekeeper_secrets::Redaction;
 
 use self::earlier::EarlierCommits;
 use super::fetch::Resolved;

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use treekeeper_model::cluster::{Rollout, named_canaries};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
-use treekeeper_model::{
-    DesiredTree, Failure, Intent, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable,
-};
+use treekeeper_model::{DesiredTree, Failure, Intent, LiveTree, NAMED_MAX, RootScope, listed, printable};
+use treekeeper_secrets::Redaction;
 
 use super::{Draft, saved};
 use crate::gate::{self, Blocker, UndoneChange, Withheld};

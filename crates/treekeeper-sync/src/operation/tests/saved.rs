@@ -1,7 +1,6 @@
 //! Applying saved plans: exactly the plan, or everything that has changed.
 
-use treekeeper_model::HashKey;
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::lost::{barrier_answered, lost, rejected};
 use super::*;

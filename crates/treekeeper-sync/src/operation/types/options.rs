@@ -9,8 +9,8 @@ use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::Meaning;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, Reason, SharedBytes, ZnodePath};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{Graft, Rules};
 
 use crate::action::Reviewed;

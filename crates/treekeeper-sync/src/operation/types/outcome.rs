@@ -143,7 +143,7 @@ pub struct Receipt {
     pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     pub outcome: Outcome,
     /// The property names that every report of the operation masks.
-    pub secrets: treekeeper_model::secrets::SecretNames,
+    pub secrets: treekeeper_secrets::SecretNames,
     /// Whether the operation restored a backup.
     pub is_restore: bool,
     pub is_rollback: bool,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
 use treekeeper_model::deleted_acls::DeletedAcl;
-use treekeeper_model::secrets::{Neighbors, SecretNames, has_secrets};
 use treekeeper_model::{DesiredTree, NAMED_MAX, Plaintext, SecretPaths, ZnodePath, listed, printable};
+use treekeeper_secrets::{Neighbors, SecretNames, has_secrets};
 
 use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
 use crate::plan::{Change, DriftFingerprint, Plan};

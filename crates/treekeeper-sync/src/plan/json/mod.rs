@@ -15,8 +15,8 @@ pub(super) use value::{string, text, write_value};
 
 use format::{LazyList, RawJson};
 use treekeeper_model::protect::ProtectedBy;
-use treekeeper_model::secrets::MASK;
 use treekeeper_model::{Value, decode_verbatim};
+use treekeeper_secrets::MASK;
 
 use super::acls::AclChange;
 use super::property::{PropertyChange, property_changes};

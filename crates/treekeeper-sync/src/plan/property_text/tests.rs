@@ -1,7 +1,7 @@
 //! How values and their changes read.
 
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{HashKey, decode};
+use treekeeper_model::decode;
+use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::*;
 

@@ -1,6 +1,7 @@
 //! Text output of the change of a multi-line text: a summary of the kind of change, then the lines.
 
-use treekeeper_model::{Text, Value, is_redacted};
+use treekeeper_model::{Text, Value};
+use treekeeper_secrets::is_redacted;
 
 use super::{LINES_MAX, PropertyLine, PropertyView, excerpt};
 use crate::plan::line_diff::{DiffLine, Equality, MaskedText, Sign, has_changed_blanks, line_diff};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use treekeeper_model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
+use treekeeper_secrets::SecretNames;
 
 use super::write::{saved_acls, write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};

@@ -1,8 +1,8 @@
 //! Verification of the properties in a plan saved by an earlier release, which may have masked different parts of them.
 
 use serde_json::{Value as Json, json};
-use treekeeper_model::secrets::{MASK, SecretNames};
-use treekeeper_model::{HashKey, Text, Value, decode};
+use treekeeper_model::{Text, Value, decode};
+use treekeeper_secrets::{HashKey, MASK, SecretNames};
 
 use crate::plan::Secrets;
 use crate::plan::json::write_value;

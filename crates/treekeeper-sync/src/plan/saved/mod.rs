@@ -17,9 +17,8 @@ pub use write::{SavedPlanMetadata, write};
 
 use treekeeper_model::cluster::{ClusterReading, StateNode};
 use treekeeper_model::remedy::{FileRemedy, Remedy};
-use treekeeper_model::{
-    Bump, DataVersion, HashKey, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable,
-};
+use treekeeper_model::{Bump, DataVersion, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable};
+use treekeeper_secrets::HashKey;
 
 /// The schema number, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 1;

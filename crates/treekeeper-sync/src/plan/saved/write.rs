@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use treekeeper_model::acl::Acl;
-use treekeeper_model::secrets::{SecretNames, first_release};
-use treekeeper_model::{HashKey, Revision, Text, Value, ZnodePath, Zxid, decode};
+use treekeeper_model::{Revision, Text, Value, ZnodePath, Zxid, decode};
+use treekeeper_secrets::{HashKey, SecretNames, first_release};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
 use crate::plan::json::{orphan, spared, string, text, write_item, write_value};

@@ -1,8 +1,8 @@
 //! Tests of saved plans: their text, refusals, and the detection of every later change.
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Bump, HashKey, Observed, Overlay, Revision};
+use treekeeper_model::{Bump, Observed, Overlay, Revision};
+use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::*;
 use crate::plan::saved::{

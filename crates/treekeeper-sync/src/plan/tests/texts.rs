@@ -1,6 +1,6 @@
 //! Plans as people and programs read them, and rules that one example shows best.
 
-use treekeeper_model::secrets::SecretNames;
+use treekeeper_secrets::SecretNames;
 
 use super::*;
 use crate::plan::display::write_plan;
@@ -117,7 +117,7 @@ fn secrets_are_masked_unless_explicitly_shown() {
 
 #[test]
 fn changed_secrets_are_distinguished_by_hashes() {
-    let key = treekeeper_model::HashKey::new([9; 16]);
+    let key = treekeeper_secrets::HashKey::new([9; 16]);
     let reported = |old: &str, new: &str| {
         let hashed = Secrets::Hashed(SecretNames::built_in(), &key);
         let options = DisplayOptions {

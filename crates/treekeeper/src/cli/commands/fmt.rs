@@ -8,8 +8,8 @@ use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{Line, diagnostics};
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Problem, counted, printable};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::treefile::{self, Diagnostic};
 
 use crate::cli::global::Global;

@@ -13,8 +13,8 @@ mod world;
 
 use std::sync::Arc;
 
-use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{Bump, HashKey};
+use treekeeper_model::Bump;
+use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::plan::display::write_plan;
 use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};

@@ -13,8 +13,8 @@ use treekeeper_app::engine::{self, ConnectionOptions, Job, RepositorySource, upd
 use treekeeper_app::git::ReadLimits;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Intent, OnDrift, Overlay, Ownership};
+use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{HostRules, Policy};

@@ -2,8 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 /// Parts of the names of dictionaries and synonym lists.
 const WORD_LISTS: [&str; 10] = [

@@ -3,9 +3,10 @@
 //!
 //! A harmless value is only not masked as a whole. It is still searched for credentials like any other text.
 
+use treekeeper_model::{Value, write_json};
+
 use super::names::{MEASURES, NameWords, holds_secrets};
 use super::settings::SecretNames;
-use crate::{Value, write_json};
 
 /// No harmless scalar is longer.
 const VALUE_BYTES_MAX: usize = 1_024;

@@ -1,14 +1,18 @@
 //! Masks and redacts secrets, and detects them: by name and value together, by their shape, or by a key inside a text.
 //!
-//! This is the only matcher (docs/secure/secrets.md); each output decides how to display a secret.
+//! This is the only matcher (docs/secure/secrets.md). It is pure, and knows no output: each one decides how to display
+//! a secret.
+//!
+//! Start with [`SecretNames`], which holds the configured names, [`is_secret`] for a value and [`secrets_in`] for a text.
+//! [`Redaction`] replaces values with keyed hashes.
 
 mod binary;
-pub(super) mod ciphertext;
+mod ciphertext;
 mod credentials;
 mod escaped;
 pub mod first_release;
 mod harmless;
-pub(super) mod keyed_hash;
+mod keyed_hash;
 mod keys;
 #[cfg(test)]
 mod lookalike_tests;
@@ -17,7 +21,7 @@ mod names;
 mod neighbors;
 mod packed;
 mod prose;
-pub(super) mod redaction;
+mod redaction;
 mod settings;
 mod shapes;
 mod siblings;
@@ -28,16 +32,20 @@ mod uncommittable;
 use std::borrow::Cow;
 use std::ops::Range;
 
+pub use ciphertext::Ciphertext;
+pub use keyed_hash::{HashKey, hmac};
 pub use masked::{first_secret, has_secrets, mask_tree, masked_data, secret_member, without_hashes};
 pub use names::{holds_secrets, looks_secret};
 pub use neighbors::Neighbors;
 pub use packed::is_unsearchable;
+pub use redaction::{Redaction, is_redacted};
 pub use settings::SecretNames;
 pub use siblings::{can_mark_siblings, is_one_of, secret_argument_indexes, secret_sibling_keys};
 pub use uncommittable::{is_secret_znode, secret_values};
 
+use treekeeper_model::{NodeData, Reason, Value, ZnodePath, decode};
+
 use self::credentials::is_credential;
-use crate::{NodeData, Reason, Value, ZnodePath, decode};
 
 /// Shown in place of a secret.
 pub const MASK: &str = "•••";
@@ -58,7 +66,7 @@ pub fn is_secret_if_named(name: &str, value: &Value, extra: &SecretNames) -> boo
 /// Returns whether a znode's path marks it as secret: its own name looks secret, or an ancestor is a directory of
 /// secrets, such as `/secrets`. A part of a backup may hold any secret.
 pub fn is_secret_place(path: &ZnodePath, extra: &SecretNames) -> bool {
-    if crate::backup::is_backup(path) {
+    if treekeeper_model::backup::is_backup(path) {
         return true;
     }
     let own = path.name();
@@ -72,7 +80,8 @@ pub fn is_secret_place(path: &ZnodePath, extra: &SecretNames) -> bool {
 
     // A rule of Dubbo is named after its service, such as `TokenService`.
     let is_rule = || {
-        crate::dubbo::RuleKind::of_name(own).is_some_and(|kind| path.names().nth_back(1) == Some(kind.group))
+        treekeeper_model::dubbo::RuleKind::of_name(own)
+            .is_some_and(|kind| path.names().nth_back(1) == Some(kind.group))
     };
     let is_named = looks_secret(own, extra)
         && (!(harmless::is_descriptive_file(own) || is_rule()) || names::is_configured(own, extra));
@@ -94,7 +103,7 @@ pub fn is_secret_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> boo
     };
     let is_reference = std::str::from_utf8(data).is_ok_and(harmless::is_placeholder);
     let is_configured = path.names().any(|name| names::is_configured(name, extra));
-    crate::backup::is_backup(path)
+    treekeeper_model::backup::is_backup(path)
         || (!is_reference && (is_configured || !harmless::is_harmless_value(path.name(), &value)))
 }
 

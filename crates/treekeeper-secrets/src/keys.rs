@@ -18,7 +18,7 @@ use std::ops::Range;
 use super::credentials::{is_credential, may_name_credential};
 use super::harmless::is_harmless;
 use super::names::{is_configured, is_exempt, looks_secret, may_be_secret};
-use crate::secrets::SecretNames;
+use crate::SecretNames;
 
 /// The maximum number of bytes of a key that are examined.
 const KEY_BYTES_MAX: usize = 200;

@@ -5,8 +5,7 @@
 
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
-
-use crate::{from_hex, hex};
+use treekeeper_model::{from_hex, hex};
 
 /// A key, made at random for one run or one file.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,11 @@
 //! Values that are secret because of other znodes: a `leaves` mount stores `{"name": "API_KEY", "value": "x"}` as two.
 
+use treekeeper_model::{Text, Value, ZnodePath, decode};
+
 use super::harmless::is_harmless;
 use super::keys::NAMES;
 use super::siblings::{VALUES, is_one_of, secret_argument_indexes, secret_sibling_keys};
-use crate::secrets::SecretNames;
-use crate::{Text, Value, ZnodePath, decode};
+use crate::SecretNames;
 
 /// The longest data that can be the name of a secret, or an option.
 const LABEL_BYTES_MAX: usize = 256;

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::{Value, ZnodePath, decode, write_json};
+
 use super::masked::masked;
 use super::{MASK, Neighbors, SecretNames, binary, has_secrets, packed, secrets_in};
-use crate::{Value, ZnodePath, decode, write_json};
 
 /// Returns whether a znode's data must stay out of git; `data_at` returns the data of other znodes.
 pub fn is_secret_znode<'a, D>(

@@ -3,7 +3,7 @@
 //! Its snapshots and saved plans were written under this rule, so reading them needs it. It must never change,
 //! and must never be used to mask output.
 
-use crate::{Text, Value};
+use treekeeper_model::{Text, Value};
 
 const NAMES: [&str; 8] = [
     "password",

@@ -1,7 +1,7 @@
 //! Finds secrets that follow a keyword instead of `=` or `:`: directives of configuration files, `.netrc`, and SQL.
 
 use super::Scan;
-use crate::secrets::names::may_be_secret;
+use crate::names::may_be_secret;
 
 /// Directives that set the variable or option that the next word names.
 const DIRECTIVES: [&str; 13] = [

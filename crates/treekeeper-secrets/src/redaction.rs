@@ -2,11 +2,12 @@
 //!
 //! Two trees under the same redaction differ exactly where the trees do.
 
-use super::{MASK, first_release};
-use crate::{
-    DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, decode_verbatim, encode,
-    write_json,
+use treekeeper_model::{
+    DesiredTree, NodeData, Properties, Text, Tree, Value, decode, decode_verbatim, encode, write_json,
 };
+
+use super::{MASK, first_release};
+use crate::HashKey;
 
 /// A redaction's settings: the hash key, and the names that were configured as secret.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! Finds values that are secret because of a sibling: `{"name": "API_KEY", "value": "x"}`, `["--password", "x"]`.
 
+use treekeeper_model::{Text, Value};
+
 use super::keys::NAMES;
 use super::{SecretNames, looks_secret, secrets_in};
-use crate::{Text, Value};
 
 /// Keys of the value that another key beside them names, and of the secrets in a manifest of the kind `Secret`.
 pub(super) const VALUES: [&str; 8] = [

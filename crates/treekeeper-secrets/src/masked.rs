@@ -1,12 +1,13 @@
 //! Masks the secrets in znode data. The result is for display only, and must never be written.
 
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::{DataPart, FORMAT_2, is_backup};
+use treekeeper_model::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath, decode, encode};
+
 use super::{
     MASK, Neighbors, SecretNames, binary, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, packed, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };
-use crate::acl::Acl;
-use crate::backup::{DataPart, FORMAT_2, is_backup};
-use crate::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath, decode, encode};
 
 /// Masks the secrets in the data of every znode. The `extra` names are secret too, and decrypted data are masked
 /// entirely.

@@ -1,6 +1,6 @@
 //! Recognizes the names of secrets in any spelling: `apiKey`, `API-KEY` and `api.key` are the same name.
 
-use crate::secrets::SecretNames;
+use crate::SecretNames;
 
 /// A name is secret if its words, concatenated, contain one of these strings.
 const ANYWHERE: [&str; 11] = [

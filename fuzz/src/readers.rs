@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use treekeeper_core::promotion::Ledger;
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::backup::{PartName, read_index};
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::{Layout, Mount, Observed, SourceFile};
-use treekeeper_sources::document::{Document, Format};
 use treekeeper_sources::layer::{LayerLimits, leaves};
 
 /// A properties file: see [`keys`].

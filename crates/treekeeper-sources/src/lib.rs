@@ -8,7 +8,6 @@
 use getrandom as _;
 
 pub mod capture;
-pub mod document;
 pub mod expression;
 pub mod layer;
 pub mod treefile;

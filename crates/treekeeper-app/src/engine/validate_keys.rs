@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::adoption::EXCLUDED_MAX;
+use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
-use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::validation::Rule;
 use treekeeper_sources::treefile::Label;
 

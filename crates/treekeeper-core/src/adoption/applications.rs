@@ -5,9 +5,9 @@
 //! there.
 
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::protect::name_matches;
 use treekeeper_model::{LiveTree, NodeId, OwnedKeys, ZnodePath, dubbo};
-use treekeeper_sources::document::{Document, Format};
 use treekeeper_sync::solr::layout;
 
 use super::Skipped;

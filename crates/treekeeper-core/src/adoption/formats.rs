@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::dubbo::{KINDS, RuleKind};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, NodeId, ZnodePath};
-use treekeeper_sources::document::{Document, Format};
 
 use super::{Skipped, System};
 

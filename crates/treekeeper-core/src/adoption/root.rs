@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_formats::Format;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::sequential::{sequence_glob, sequence_prefix};
 use treekeeper_model::{
@@ -9,7 +10,6 @@ use treekeeper_model::{
     json_layout, printable, spring, survives_as_properties,
 };
 use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
-use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{PrintOptions, export, is_zc_zk_tree};
 use treekeeper_sync::solr::layout;

@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
+use treekeeper_formats::Format;
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
@@ -21,7 +22,6 @@ use treekeeper_model::{
     SourceFile, TargetBranch, Text, Value, ZnodePath,
 };
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
 use treekeeper_sources::layer::{
     LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use treekeeper_formats::properties::{Entry, entries};
+
 use super::text::{TextFile, line_start, next_line, spliced};
-use crate::document::properties::{Entry, entries};
 
 /// A properties file with its entries.
 pub(super) struct Keys<'a> {

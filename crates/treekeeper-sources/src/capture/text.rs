@@ -4,9 +4,8 @@
 
 use std::ops::Range;
 
+use treekeeper_formats::properties::{self, Decoded};
 use treekeeper_model::text_file;
-
-use crate::document::properties::{self, Decoded};
 
 /// A text file.
 pub(super) struct TextFile {

@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use serde_json::Value;
+use treekeeper_formats::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use treekeeper_model::{Mount, SourceFile, unprintable};
 
 use super::text::{line_start, next_line, spliced};
-use crate::document::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use crate::layer::{LayerLimits, leaves};
 
 /// The indentation of a level in a file that has none yet.

@@ -7,8 +7,8 @@ use std::io::{BufReader, Read};
 
 use flate2::read::ZlibDecoder;
 use serde_json::Value;
+use treekeeper_formats::entities::resolve;
 use treekeeper_model::{LiveTree, NodeId, ZnodePath, printable};
-use treekeeper_sources::document::entities::resolve;
 
 /// The largest `state.json` that is decompressed.
 const STATE_BYTES_MAX: usize = 64 << 20;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_sources::document::{Document, Format};
+use treekeeper_formats::{Document, Format};
 
 use super::cloud::OwnFiles;
 use super::configsets::SCHEMA_FILES;

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::rc::Rc;
 
+use treekeeper_formats::entities::{self, resolve};
+use treekeeper_formats::{Document, Format, XmlElement, has_unknown_encoding, xml_elements};
 use treekeeper_model::SharedBytes;
-use treekeeper_sources::document::entities::{self, resolve};
-use treekeeper_sources::document::{Document, Format, XmlElement, has_unknown_encoding, xml_elements};
 
 use super::overlay::Properties;
 use super::xml::{Element, FileSet, Xml};

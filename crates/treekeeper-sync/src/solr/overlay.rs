@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::replace;
 
 use serde_json::Value;
-use treekeeper_sources::document::{Document, Format};
+use treekeeper_formats::{Document, Format};
 
 use super::xml::{Element, FileSet};
 

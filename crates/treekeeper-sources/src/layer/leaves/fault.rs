@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_formats::graph::GraphError;
 use treekeeper_model::SourceFile;
 use treekeeper_model::code::Code;
 
-use crate::document::graph::GraphError;
 use crate::treefile::{Diagnostic, Label};
 
 /// An error or warning about a `leaves` file.

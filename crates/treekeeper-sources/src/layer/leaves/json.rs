@@ -2,12 +2,12 @@
 //! spelling.
 
 use serde::de::IgnoredAny;
+use treekeeper_formats::graph::{Builder, CollectionKind, Value};
+use treekeeper_formats::json_error;
 use treekeeper_model::Separator;
 use treekeeper_model::text_file::text_start;
 
 use super::{Fault, Reading, nested};
-use crate::document::graph::{Builder, CollectionKind, Value};
-use crate::document::json_error;
 use crate::layer::LayerLimits;
 use crate::treefile::budget::Budget;
 

@@ -23,12 +23,12 @@ use std::sync::Arc;
 pub use print::print_leaves;
 pub(super) use spring::{cipher_warning, uniform};
 
+use treekeeper_formats::too_many_marks;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, FileFinding, Mount, SourceFile, ZnodePath, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
-use crate::document::too_many_marks;
 use crate::treefile::Diagnostic;
 use crate::treefile::budget::{Budget, OverBudget, path_cost};
 use crate::treefile::diagnostic::file_findings;

@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
+use treekeeper_formats::graph::{Graph, Value};
+use treekeeper_formats::yaml;
 use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
 
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
-use crate::document::graph::{Graph, Value};
-use crate::document::yaml;
 use crate::layer::LayerLimits;
 use crate::treefile::budget::Budget;
 

@@ -4,13 +4,13 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
+use treekeeper_formats::properties::{self, BLANKS, Decoded, Entry};
 use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
 use treekeeper_model::text_file::text_start;
 
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
-use crate::document::properties::{self, BLANKS, Decoded, Entry};
 use crate::treefile::budget::Budget;
 use crate::treefile::is_conflict_marker;
 

@@ -5,10 +5,10 @@ mod spring;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree};
 
 use super::*;
-use crate::document::{Document, Format};
 
 /// Reads a file with a mount that has these further keys.
 fn read(name: &str, bytes: &[u8], keys: &str) -> Result<Leaves, Vec<Diagnostic>> {

@@ -4,13 +4,13 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
+use treekeeper_formats::{Document, Format, entities};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath};
 use treekeeper_secrets::{Ciphertext, SecretNames};
 
 use super::{Finding, content};
-use crate::document::{Document, Format, entities};
 use crate::treefile::unresolved_conflict;
 
 /// Shorter data cannot hold ciphertext or a conflict.

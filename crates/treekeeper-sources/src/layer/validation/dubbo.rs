@@ -1,11 +1,10 @@
 //! The faults of Dubbo's rules that no schema can describe: their names, and the form of their YAML.
 
 use serde_json::Value;
+use treekeeper_formats::snakeyaml::{self, Refusal};
+use treekeeper_formats::{Document, Format, yaml};
 use treekeeper_model::dubbo::{KINDS, RuleKind, is_center, is_interface};
 use treekeeper_model::{DesiredTree, NodeId, Tree, ZnodePath, printable};
-
-use crate::document::snakeyaml::{self, Refusal};
-use crate::document::{Document, Format, yaml};
 
 /// The way to turn a rule off.
 pub(super) const EMPTY_ADVICE: &str =

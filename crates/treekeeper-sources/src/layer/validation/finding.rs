@@ -7,6 +7,8 @@ use std::ops::Range;
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
 use serde_json::Value;
+use treekeeper_formats::outline::{self, OutlineNode};
+use treekeeper_formats::{Document, Format, SyntaxError};
 use treekeeper_model::code::Code;
 use treekeeper_model::{ContentFault, Encrypted, SharedBytes, ZnodePath, printable};
 use treekeeper_secrets::{
@@ -14,8 +16,6 @@ use treekeeper_secrets::{
 };
 
 use super::Rule;
-use crate::document::outline::{self, OutlineNode};
-use crate::document::{Document, Format, SyntaxError};
 use crate::treefile::Label;
 
 /// The maximum number of schema violations reported for one znode.

@@ -25,6 +25,7 @@ pub use schema::ReadSchema;
 pub use sources::Sources;
 pub use wildcards::wildcard_warning;
 
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::dubbo::{RuleKind, is_center};
 use treekeeper_model::protect::Glob;
@@ -35,7 +36,6 @@ use treekeeper_model::{
 use treekeeper_secrets::SecretNames;
 
 use self::content::Inspector;
-use crate::document::{Document, Format};
 use crate::treefile::budget::Budget;
 use crate::treefile::diagnostic::file_findings;
 use crate::treefile::{Diagnostic, Label};

@@ -10,12 +10,12 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ReferencingError, Registry, Retrieve, Uri, ValidationError, Validator};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::{SourceFile, printable};
 
 use super::finding::{pointer_of, printed};
 use super::references;
-use crate::document::{Document, Format};
 use crate::treefile::budget::Budget;
 use crate::treefile::{Diagnostic, Label};
 

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Intent, Layout, Mount, Revision, ZnodePath};
-use treekeeper_sources::document::{Document, Format};
 
 use crate::gate::Blocker;
 use crate::operation::ValidFiles;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_formats::Format;
 use treekeeper_model::{LiveTree, ZnodePath};
-use treekeeper_sources::document::Format;
 
 use crate::plan::{Change, Plan};
 

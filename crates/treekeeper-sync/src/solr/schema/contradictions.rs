@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::civil::DateTime;
-use treekeeper_sources::document::entities::resolve;
+use treekeeper_formats::entities::resolve;
 
 use super::definition::Schema;
 use super::field::Field;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use treekeeper_sources::document::entities::resolve;
+use treekeeper_formats::entities::resolve;
 
 use crate::solr::loader::Loader;
 use crate::solr::overlay::{self, Properties};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::{ContentFault, DesiredTree, ZnodePath};
-use treekeeper_sources::document::{Document, Format};
 
 use super::contradictions::{missing_files, of_config, of_schema};
 use super::definition::Schema;

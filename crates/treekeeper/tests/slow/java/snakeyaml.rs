@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use treekeeper_sources::document::snakeyaml::{document, refusal};
+use treekeeper_formats::snakeyaml::{document, refusal};
 use treekeeper_testkit::launcher::java;
 
 use super::PROJECT;

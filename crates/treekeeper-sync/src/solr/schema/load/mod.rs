@@ -12,9 +12,9 @@ mod values;
 use std::collections::BTreeSet;
 use std::ptr;
 
+use treekeeper_formats::entities::resolve;
+use treekeeper_formats::{Document, Format, has_unknown_encoding};
 use treekeeper_model::{Ownership, ZnodePath};
-use treekeeper_sources::document::entities::resolve;
-use treekeeper_sources::document::{Document, Format, has_unknown_encoding};
 
 pub use self::check::LoadCheck;
 use self::encodings::Decoding;

@@ -1,6 +1,8 @@
 //! Parsers for the documents of other programs (JSON, XML, YAML, properties): syntax checks and source positions.
 //!
-//! This module is independent of znodes, mounts and rules.
+//! This crate is pure, and knows nothing of znodes, mounts or rules.
+//!
+//! Start with [`Document`], which is a text in a [`Format`]. [`outline`] gives the position of each value.
 
 pub mod entities;
 pub mod graph;

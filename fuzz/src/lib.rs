@@ -16,11 +16,11 @@ use treekeeper_model::{
     DataVersion, DesiredTree, LiveNode, LiveTree, SourceFile, ZnodePath, Zxid, decode, encode, json_value,
     write_json,
 };
-use treekeeper_sources::expression::{evaluate, evaluate_property};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::{FileTree, ParseLimits, canonical, parse, to_json};
 use treekeeper_sync::plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_testkit::wire as client;
+use treekeeper_treefile::expression::{evaluate, evaluate_property};
+use treekeeper_treefile::{FileTree, ParseLimits, canonical, parse, to_json};
 
 pub use readers::{backup, ledger, properties, xml, yaml};
 pub use replies::replies;

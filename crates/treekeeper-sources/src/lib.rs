@@ -8,6 +8,4 @@
 use getrandom as _;
 
 pub mod capture;
-pub mod expression;
 pub mod layer;
-pub mod treefile;

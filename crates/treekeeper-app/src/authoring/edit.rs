@@ -12,11 +12,10 @@ use treekeeper_model::{
     Overlay, Problem, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
 };
 use treekeeper_secrets::{MASK, SecretNames, looks_secret};
-use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
-use treekeeper_sources::treefile::{self, Diagnostic, FileTree};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_sync::plan::Trim;
+use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
 
 use crate::deploy::syncer::Syncer;
 use crate::engine::Job;

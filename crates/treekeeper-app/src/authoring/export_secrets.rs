@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use treekeeper_model::{SourceFile, ZnodePath, file_path};
 use treekeeper_sources::capture::{files_with_secrets, is_secret_file};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
-use treekeeper_sources::treefile::{Exported, FileValues};
+use treekeeper_treefile::{Exported, FileValues};
 
 /// Returns the files with secrets when the znode at `path` is exported to `place` with layout `files`.
 pub fn of_files(exported: &ExportedFiles, path: &ZnodePath, place: &Path, rules: &Rules) -> Vec<PathBuf> {

@@ -12,7 +12,7 @@ use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits};
+use treekeeper_treefile::{self as treefile, Diagnostic, ParseLimits};
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::directory_of;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::validation::{Checks, Rule};
-use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_treefile::Diagnostic;
 
 use crate::engine;
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, ReadLimits};

@@ -13,8 +13,8 @@ use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults}
 use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
 };
-use treekeeper_sources::treefile::{self, Diagnostic, Label, directory_of};
 use treekeeper_sync::solr;
+use treekeeper_treefile::{self as treefile, Diagnostic, Label, directory_of};
 
 use super::schemas;
 use crate::engine::{self, Decrypters, MountedTree, SettingsFault};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
-use treekeeper_sources::treefile::named_files;
+use treekeeper_treefile::named_files;
 
 use crate::engine;
 use crate::files::file_error::FileError;

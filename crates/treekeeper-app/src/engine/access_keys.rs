@@ -11,7 +11,7 @@ use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{FilePattern, SourceFile, quoted};
 use treekeeper_sources::layer::EncryptedFiles;
-use treekeeper_sources::treefile::Label;
+use treekeeper_treefile::Label;
 
 /// The maximum number of globs in all ACL rules of a file.
 const ACL_GLOBS_MAX: usize = 10_000;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
 use treekeeper_sources::layer::{self, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
-use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::{Evaluation, ValidFiles};
+use treekeeper_treefile::Diagnostic;
 
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::{SharedBytes, SourceFile};
 use treekeeper_sources::layer::Rules;
-use treekeeper_sources::treefile::budget::stored_file_bytes;
-use treekeeper_sources::treefile::{FileValues, NotReadable, named_files};
+use treekeeper_treefile::budget::stored_file_bytes;
+use treekeeper_treefile::{FileValues, NotReadable, named_files};
 
 use super::mounts::read_data;
 use crate::git::{Entry, EntryKind, FileSource, GitError};

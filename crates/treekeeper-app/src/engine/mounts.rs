@@ -9,8 +9,8 @@ use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile, Rules,
     Vault,
 };
-use treekeeper_sources::treefile::Diagnostic;
-use treekeeper_sources::treefile::budget::{Budget, ZNODE_BYTES, path_cost};
+use treekeeper_treefile::Diagnostic;
+use treekeeper_treefile::budget::{Budget, ZNODE_BYTES, path_cost};
 
 use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
 

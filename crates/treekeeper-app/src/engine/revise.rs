@@ -16,7 +16,7 @@ use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::{
     Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules,
 };
-use treekeeper_sources::treefile::budget::Budget;
+use treekeeper_treefile::budget::Budget;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
 use super::mounts::{list_mounts_within, read_mounted, within};

@@ -18,8 +18,8 @@ use treekeeper_model::{
 };
 use treekeeper_sources::layer::validation::Rule;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
-use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::solr::DeclaredCollection;
+use treekeeper_treefile::Diagnostic;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};
 use super::allow_keys;

@@ -9,8 +9,8 @@ use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
 };
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
-use treekeeper_sources::treefile::{Diagnostic, named_files};
 use treekeeper_sync::operation::{Evaluation, Fetched, KnownCommits, ValidFiles};
+use treekeeper_treefile::{Diagnostic, named_files};
 
 use super::commit_cache::{CachedCommit, CommitCache};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};

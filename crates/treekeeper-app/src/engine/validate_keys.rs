@@ -10,7 +10,7 @@ use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_sources::layer::validation::Rule;
-use treekeeper_sources::treefile::Label;
+use treekeeper_treefile::Label;
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.
 const RULES_MAX: usize = 1_000;

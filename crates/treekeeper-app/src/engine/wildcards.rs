@@ -6,7 +6,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use treekeeper_model::SourceFile;
 use treekeeper_sources::layer::validation::wildcard_warning;
-use treekeeper_sources::treefile::{Diagnostic, Label};
+use treekeeper_treefile::{Diagnostic, Label};
 
 /// The keys whose values are lists of globs.
 const KEYS: [&str; 6] = ["create_only", "exclude", "files", "ignore", "paths", "protect"];

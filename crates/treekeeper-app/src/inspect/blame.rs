@@ -17,8 +17,8 @@ use treekeeper_model::{
     ZnodePath, counted, decode, file_path, printable, utc,
 };
 use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
-use treekeeper_sources::treefile::{self, FileTree};
 use treekeeper_sync::operation::{KnownCommits, Timestamp};
+use treekeeper_treefile::{self as treefile, FileTree};
 
 pub use super::blame_input::BlameInput;
 use treekeeper_model::Problem;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use treekeeper_model::{Revision, ZnodePath};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sources::treefile::{self, FileValues};
 use treekeeper_sync::operation::{KnownCommits, Receipt};
 use treekeeper_sync::plan::{Change, property_changes};
+use treekeeper_treefile::{self as treefile, FileValues};
 
 use crate::git::escape;
 use crate::repository::Repository;

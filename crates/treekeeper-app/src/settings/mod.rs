@@ -29,8 +29,8 @@ use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{LayerLimits, Rules};
-use treekeeper_sources::treefile::ParseLimits;
 use treekeeper_sync::plan::JUTE_MAXBUFFER;
+use treekeeper_treefile::ParseLimits;
 
 use self::agent::{AgentSettings, HostSettings};
 use self::credentials::{credentials, tls_files};

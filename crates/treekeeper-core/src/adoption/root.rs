@@ -11,8 +11,8 @@ use treekeeper_model::{
 };
 use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
-use treekeeper_sources::treefile::{PrintOptions, export, is_zc_zk_tree};
 use treekeeper_sync::solr::layout;
+use treekeeper_treefile::{PrintOptions, export, is_zc_zk_tree};
 
 use super::applications::is_traefik;
 use super::survey::Candidate;

@@ -2,7 +2,7 @@
 
 use treekeeper_model::text_file::is_utf16;
 use treekeeper_model::{LiveTree, NodeId, decode};
-use treekeeper_sources::treefile::is_zc_zk_tree;
+use treekeeper_treefile::is_zc_zk_tree;
 
 use super::applications::is_listed;
 

@@ -3,9 +3,9 @@
 use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
+use treekeeper_treefile::Diagnostic;
 
 use crate::outcome::OutcomeWord;
 use crate::outcome::blockers::{Reason, reasons};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use treekeeper_model::SourceFile;
-use treekeeper_sources::treefile::{ParseLimits, canonical, parse, to_json};
+use treekeeper_treefile::{ParseLimits, canonical, parse, to_json};
 
 fn source(text: &str) -> Arc<SourceFile> {
     Arc::new(SourceFile {

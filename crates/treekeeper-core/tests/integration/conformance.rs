@@ -21,7 +21,7 @@ use treekeeper_model::{
     DataVersion, LiveNode, LiveTree, NodeData, NodeId, Properties, SourceFile, Text, Value, ZnodePath, Zxid,
     decode, encode, json_value,
 };
-use treekeeper_sources::treefile::{
+use treekeeper_treefile::{
     Diagnostic, FileTree, ParseLimits, PrintOptions, export as export_file, parse, to_json,
 };
 

@@ -26,12 +26,12 @@ use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wild
 use treekeeper_sources::layer::{
     LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,
 };
-use treekeeper_sources::treefile::{Diagnostic, Label, ParseLimits, parse, warnings};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 use treekeeper_sync::operation::{OpFault, Refusal, Stale};
 use treekeeper_sync::plan::saved::{SavedFault, StaleItem};
 use treekeeper_sync::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
 use treekeeper_sync::remedies::{Command, sentence};
+use treekeeper_treefile::{Diagnostic, Label, ParseLimits, parse, warnings};
 
 #[test]
 fn catalog_entries_are_complete_unique_and_sorted() {

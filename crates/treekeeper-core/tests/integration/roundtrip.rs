@@ -12,9 +12,7 @@ use treekeeper_model::{
     DataVersion, LiveNode, LiveTree, NodeId, Properties, SourceFile, Text, Value, Zxid, decode, encode,
     json_value, write_json,
 };
-use treekeeper_sources::treefile::{
-    Exported, FileTree, ParseLimits, PrintOptions, canonical, export, parse, print,
-};
+use treekeeper_treefile::{Exported, FileTree, ParseLimits, PrintOptions, canonical, export, parse, print};
 
 fn live(data: Vec<u8>) -> LiveNode {
     LiveNode {
@@ -28,7 +26,7 @@ fn live(data: Vec<u8>) -> LiveNode {
     }
 }
 
-fn parsed(bytes: Vec<u8>) -> (FileTree, Vec<treekeeper_sources::treefile::Diagnostic>) {
+fn parsed(bytes: Vec<u8>) -> (FileTree, Vec<treekeeper_treefile::Diagnostic>) {
     parse(
         Arc::new(SourceFile {
             name: "t.zk".to_owned(),

@@ -12,11 +12,11 @@ use treekeeper_model::{
     Value, ZnodePath,
 };
 use treekeeper_sources::layer::{LayerLimits, Rules, merge_at};
-use treekeeper_sources::treefile::{ParseLimits, parse};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
 use treekeeper_sync::plan::{DriftFingerprint, Trim};
+use treekeeper_treefile::{ParseLimits, parse};
 
 use super::Scene;
 use super::context::{Configuration, context, context_of};

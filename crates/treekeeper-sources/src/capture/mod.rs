@@ -26,9 +26,9 @@ pub use secrets::{files_with_secrets, is_secret_file, znodes_with_new_secrets};
 pub use working_copy::WorkingCopy;
 
 use treekeeper_model::{DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_treefile::Diagnostic;
 
 use self::editor::Editor;
-use crate::treefile::Diagnostic;
 
 /// The maximum number of passes over the changes that failed: a later change may have made them possible.
 const PASSES_MAX: usize = 4;

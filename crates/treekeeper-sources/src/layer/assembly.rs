@@ -19,14 +19,14 @@ pub use self::group::MountEdit;
 use treekeeper_model::{
     DesiredNode, DesiredTree, FileFinding, Part, RootScope, SharedBytes, SourceFile, Tree, ZnodePath,
 };
+use treekeeper_treefile as treefile;
+use treekeeper_treefile::budget::Budget;
 
 use self::group::MountGroup;
 use self::merge::Origin;
 use self::walk::{Source, Walk};
 use super::vault::Secrets;
 use super::{ExpandedMounts, Rules, Vault};
-use crate::treefile;
-use crate::treefile::budget::Budget;
 
 /// The desired tree of a valid commit, with the contribution of each source. A clone shares the trees.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 //!
 //! This module validates nothing.
 
-use crate::treefile::FileProperty;
+use treekeeper_treefile::FileProperty;
 
 /// The index of a node in [`Drafts`].
 pub(super) type DraftId = usize;

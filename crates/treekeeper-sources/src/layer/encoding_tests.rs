@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use treekeeper_model::SourceFile;
+use treekeeper_treefile::{Diagnostic, ParseLimits, canonical, warnings};
 
 use super::{Rules, read};
-use crate::treefile::{Diagnostic, ParseLimits, canonical, warnings};
 
 #[test]
 fn byte_order_marks_and_line_endings_do_not_affect_results() {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, FileFinding, SourceFile, listed, printable};
+use treekeeper_treefile::Diagnostic;
+use treekeeper_treefile::budget::Budget;
 
 use super::encrypted_rule::EncryptedFiles;
 use super::leaves::leaves_within;
 use super::{DeclaredMount, LayerLimits, Leaf};
-use crate::treefile::Diagnostic;
-use crate::treefile::budget::Budget;
 
 /// The znodes that may hold the plaintext of one `[decrypt.NAME]` section.
 #[derive(Clone, Debug)]

@@ -1,8 +1,7 @@
 //! `[[encrypted]]` sections: which files are encrypted.
 
 use treekeeper_model::FilePattern;
-
-use crate::treefile::Label;
+use treekeeper_treefile::Label;
 
 /// An `[[encrypted]]` section; if several match a file, the last section applies.
 #[derive(Clone, Debug)]

@@ -10,12 +10,12 @@ use treekeeper_model::{
     ChunkBuilder, DesiredNode, DesiredTree, EncodeError, NodeId, RootScope, Span, Tree, ZnodePath,
     encode_entries,
 };
+use treekeeper_treefile::{Diagnostic, FileProperty};
 
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::join::{Joined, property_place};
 use super::refusal::{self, Limit, Sources};
 use super::{Graft, LayerLimits};
-use crate::treefile::{Diagnostic, FileProperty};
 
 /// Returns the desired tree for a draft, or all diagnostics about the files.
 pub(super) fn finish(

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Ownership, OwnershipRule, SourceFile, ZnodePath};
-
-use crate::treefile::{Diagnostic, Label};
+use treekeeper_treefile::{Diagnostic, Label};
 
 /// Returns a warning for the znodes that the files define and a repository file ignores.
 pub fn ignored_znodes(

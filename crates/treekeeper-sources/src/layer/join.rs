@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::{Layers, Overlay, RESERVED_ROOTS, SourceFile, ZnodePath};
+use treekeeper_treefile::{Diagnostic, FileNode, FileProperty, FileTree};
 
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::refusal;
-use crate::treefile::{Diagnostic, FileNode, FileProperty, FileTree};
 
 /// The handling of a path such as `/a/b` when no file defines `/a`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
 use treekeeper_model::{DesiredTree, NodeId, Properties, SourceFile, ZnodePath, decode};
+use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, Label};
 
 use super::Rules;
 use super::origin::origins;
-use crate::treefile::{self, Diagnostic, FileTree, Label};
 
 /// The maximum number of warnings: any more usually have the same cause.
 const WARNINGS_MAX: usize = 100;

@@ -30,9 +30,8 @@ use smart_default::SmartDefault;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, SourceFile, ZnodePath};
 use treekeeper_secrets::SecretNames;
-
-use crate::treefile::budget::Budget;
-use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits};
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, FileValues, ParseLimits};
 
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
 pub use encrypted_files::Destination;

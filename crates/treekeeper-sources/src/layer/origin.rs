@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::{Overlay, SourceFile, Text, Value, ZnodePath};
+use treekeeper_treefile::FileTree;
 
 use super::Rules;
-use crate::treefile::FileTree;
 
 /// A location in a file.
 #[derive(Clone, Debug)]
@@ -143,8 +143,9 @@ fn writers(file: &FileTree, wanted: &[&str]) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_treefile::{ParseLimits, parse};
+
     use super::*;
-    use crate::treefile::{ParseLimits, parse};
 
     fn reported(files: &[(&str, &str)], overlay: Overlay, path: &str) -> String {
         let trees: Vec<FileTree> = files

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::{Mount, Overlay, SourceFile, Text, Value};
+use treekeeper_treefile::{FileValues, parse_with};
 
 use super::Rules;
 use super::leaves::{Leaf, leaves, overlaid, property_name};
-use crate::treefile::{FileValues, parse_with};
 
 /// A file before and after a change. An absent file is empty.
 #[derive(Clone, Copy)]

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{EncodeError, RESERVED_ROOTS, SourceFile};
+use treekeeper_treefile::{Diagnostic, Label};
 
 use super::draft::Place;
-use crate::treefile::{Diagnostic, Label};
 
 /// The source files that labels refer to.
 pub(super) type Sources = [Arc<SourceFile>];

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use treekeeper_model::{RootScope, SourceFile, Text, Value, json_value};
+use treekeeper_treefile::{FileNode, FileProperty};
 
 use super::*;
-use crate::treefile::{FileNode, FileProperty};
 
 /// Reads the notation: two blanks per level, `/name` a node, `key = JSON` a property.
 fn file(name: &str, text: &str) -> FileTree {
@@ -73,7 +73,7 @@ fn show(desired: &DesiredTree) -> String {
 }
 
 fn refusals(diagnostics: &[Diagnostic]) -> String {
-    let place = |label: &crate::treefile::Label| {
+    let place = |label: &treekeeper_treefile::Label| {
         let start = label.span.start;
         let line = label.source.bytes[..start]
             .iter()

@@ -12,12 +12,12 @@ use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, SourceFile, Text, Value, ZnodePath,
     decode, encode, hex,
 };
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::{Diagnostic, FileValues, GitFilterOutput, unresolved_conflict};
 
 use super::encrypted_files::Destination;
 use super::encrypted_rule::EncryptedFiles;
 use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
-use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, unresolved_conflict};
 
 /// The prefix of every placeholder.
 const MARKER: &str = "treekeeper-encrypted:";

@@ -9,8 +9,8 @@ use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::Problem;
 use treekeeper_model::code::Code;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::remedies::{Command, sentences};
+use treekeeper_treefile::Diagnostic;
 
 use super::stdout::{print_bytes, print_json};
 

@@ -10,8 +10,8 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use treekeeper_model::{Value, write_json};
-use treekeeper_sources::expression::evaluate_property;
 use treekeeper_testkit::random::Random;
+use treekeeper_treefile::expression::evaluate_property;
 
 const PROGRAM: &str = include_str!("../data/literal_eval.py");
 /// The default number of literals.

@@ -16,8 +16,8 @@ use treekeeper_model::{DesiredTree, LiveNode, LiveTree, SourceFile, Tree, ZnodeP
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};
-use treekeeper_sources::treefile;
 use treekeeper_sync::plan::{self, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
+use treekeeper_treefile as treefile;
 
 /// Holds the work for the test that runs under valgrind: `WORK SIZE`.
 const VARIABLE: &str = "TREEKEEPER_COUNTED_WORK";

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
 use treekeeper_sources::capture::WorkingCopy;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
-use treekeeper_sources::treefile::{Diagnostic, FileValues};
+use treekeeper_treefile::{Diagnostic, FileValues};
 
 use crate::authoring::schemas;
 use crate::authoring::validate::settings_diagnostic;

@@ -5,7 +5,7 @@ use serde::Serialize;
 use treekeeper_model::code::Code;
 use treekeeper_model::counted;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_treefile::Diagnostic;
 
 use crate::report::line::Line;
 

@@ -7,8 +7,8 @@ use std::path::{Component, Path};
 
 use serde_json::{Value, json};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::diagnostic::escape;
-use treekeeper_sources::treefile::{Diagnostic, Label};
+use treekeeper_treefile::diagnostic::escape;
+use treekeeper_treefile::{Diagnostic, Label};
 
 use crate::explain::{self, Entry};
 use crate::report::page::page;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use treekeeper_model::{
     DesiredNode, DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
+use treekeeper_treefile::GitFilterOutput;
+use treekeeper_treefile::budget::Budget;
 
 use crate::layer::mounts::{DeclaredMount, MountedFile, mount_within, plan_warnings, strays};
 use crate::layer::{LayerLimits, Vault};
-use crate::treefile::GitFilterOutput;
-use crate::treefile::budget::Budget;
 
 /// The files of one mount that a commit changes, excluding the files that the mount skips.
 #[derive(Default)]

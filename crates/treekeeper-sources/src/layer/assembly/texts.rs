@@ -1,9 +1,9 @@
 //! Generators of random tree files and limits for property tests.
 
 use proptest::prelude::*;
+use treekeeper_treefile::ParseLimits;
 
 use crate::layer::{LayerLimits, Rules};
-use crate::treefile::ParseLimits;
 
 /// Contents of lines: valid, odd and invalid ones.
 const LINES: [&str; 40] = [

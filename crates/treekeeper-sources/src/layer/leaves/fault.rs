@@ -6,8 +6,7 @@ use std::sync::Arc;
 use treekeeper_formats::graph::GraphError;
 use treekeeper_model::SourceFile;
 use treekeeper_model::code::Code;
-
-use crate::treefile::{Diagnostic, Label};
+use treekeeper_treefile::{Diagnostic, Label};
 
 /// An error or warning about a `leaves` file.
 #[derive(Clone)]

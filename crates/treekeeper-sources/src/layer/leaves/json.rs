@@ -6,10 +6,10 @@ use treekeeper_formats::graph::{Builder, CollectionKind, Value};
 use treekeeper_formats::json_error;
 use treekeeper_model::Separator;
 use treekeeper_model::text_file::text_start;
+use treekeeper_treefile::budget::Budget;
 
 use super::{Fault, Reading, nested};
 use crate::layer::LayerLimits;
-use crate::treefile::budget::Budget;
 
 /// Returns the one document of a text, or none if it is blank.
 pub(super) fn read(

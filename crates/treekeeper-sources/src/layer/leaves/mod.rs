@@ -26,12 +26,12 @@ pub(super) use spring::{cipher_warning, uniform};
 use treekeeper_formats::too_many_marks;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, FileFinding, Mount, SourceFile, ZnodePath, check_name};
+use treekeeper_treefile::Diagnostic;
+use treekeeper_treefile::budget::{Budget, OverBudget, path_cost};
+use treekeeper_treefile::diagnostic::file_findings;
 
 use self::fault::Fault;
 use super::LayerLimits;
-use crate::treefile::Diagnostic;
-use crate::treefile::budget::{Budget, OverBudget, path_cost};
-use crate::treefile::diagnostic::file_findings;
 
 /// The maximum number of diagnostics for one file.
 const DIAGNOSTICS_MAX: usize = 100;

@@ -6,10 +6,10 @@ use treekeeper_formats::graph::{Graph, Value};
 use treekeeper_formats::yaml;
 use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
+use treekeeper_treefile::budget::Budget;
 
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
 use crate::layer::LayerLimits;
-use crate::treefile::budget::Budget;
 
 /// Returns the documents of a YAML file.
 pub(super) fn of_yaml(

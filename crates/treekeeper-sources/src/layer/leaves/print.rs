@@ -3,10 +3,10 @@
 use std::fmt::Write;
 
 use treekeeper_model::{LiveTree, NodeId, check_name};
+use treekeeper_treefile::LeftOut;
 
 use super::profiles::activation;
 use crate::layer::LayerLimits;
-use crate::treefile::LeftOut;
 
 /// A live subtree as a `leaves` file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,11 +8,11 @@ use treekeeper_formats::properties::{self, BLANKS, Decoded, Entry};
 use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
 use treekeeper_model::text_file::text_start;
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::is_conflict_marker;
 
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
-use crate::treefile::budget::Budget;
-use crate::treefile::is_conflict_marker;
 
 const BACKSLASH_HELP: &str = "write a backslash as \\\\";
 

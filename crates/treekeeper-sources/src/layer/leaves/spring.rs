@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, HashMap};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_model::spring::{indexes, list_of};
+use treekeeper_treefile::Diagnostic;
 
 use super::Leaves;
 use super::fault::Fault;
 use super::{DIAGNOSTICS_MAX, Leaf, property_name};
-use crate::treefile::Diagnostic;
 
 /// The properties that Spring needs before it reads ZooKeeper, in their uniform spelling.
 const EARLY_PROPERTIES: [&str; 8] = [

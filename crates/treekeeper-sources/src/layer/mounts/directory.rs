@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, Mount, MountedDirectory, check_name};
+use treekeeper_treefile::Diagnostic;
 
 use super::is_own_name;
 use super::names;
 use super::{DeclaredMount, Kind, MountEntry, refusal};
 use crate::layer::EncryptedFiles;
-use crate::treefile::Diagnostic;
 
 /// The extensions of the formats that the `leaves` layout reads.
 const EXTENSIONS: [&str; 4] = ["yaml", "yml", "json", "properties"];

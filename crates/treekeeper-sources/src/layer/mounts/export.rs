@@ -1,9 +1,9 @@
 //! Export of a live tree as files that mount back to the same tree.
 
 use treekeeper_model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
+use treekeeper_treefile::{GitFilterOutput, LeftOut};
 
 use crate::layer::LayerLimits;
-use crate::treefile::{GitFilterOutput, LeftOut};
 
 /// The longest name of a file.
 const NAME_BYTES_MAX: usize = 255;

@@ -8,13 +8,13 @@ use treekeeper_model::{
     DesiredNode, DesiredTree, FileFinding, KEEP_FILE, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId,
     SOLR_DATA_FILE, SharedBytes, SourceFile, ZnodePath, printable,
 };
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::{Diagnostic, GitFilterOutput};
 
 use super::{DIAGNOSTICS_MAX, DeclaredMount, MountedFile};
 use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
-use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, GitFilterOutput};
 
 /// The maximum number of warnings per mount that plans and syncs print; `validate` prints the others too.
 const PLAN_WARNINGS_MAX: usize = 10;

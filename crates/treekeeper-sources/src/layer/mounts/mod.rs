@@ -27,10 +27,10 @@ pub use sources::MountSources;
 pub use unmounted::{is_readme, unmounted_files, unmounted_warning};
 
 use treekeeper_model::{Layout, Mount, SharedBytes, SourceFile, check_name};
+use treekeeper_treefile::budget::{Budget, OverBudget, ZNODE_BYTES};
+use treekeeper_treefile::{Diagnostic, Label};
 
 use super::{LayerLimits, Leaves};
-use crate::treefile::budget::{Budget, OverBudget, ZNODE_BYTES};
-use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of diagnostics for one mount: more than a hundred errors do not help.
 const DIAGNOSTICS_MAX: usize = 100;

@@ -2,10 +2,10 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
+use treekeeper_treefile::Diagnostic;
 
 use super::DeclaredMount;
 use crate::layer::EncryptedFiles;
-use crate::treefile::Diagnostic;
 
 /// Returns whether a file is in a subdirectory, and has a name that Spring reads for every service.
 pub(super) fn is_shared_by_name(path: &str) -> bool {

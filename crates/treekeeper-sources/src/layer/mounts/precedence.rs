@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::code::Code;
 use treekeeper_model::spring::list_of;
 use treekeeper_model::{DesiredTree, Layout, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_treefile::Diagnostic;
 
 use super::DeclaredMount;
 use crate::layer::leaves::{property_name, uniform};
-use crate::treefile::Diagnostic;
 
 /// The last parts of names that are taken for profiles even if no shared file or mount names them.
 const USUAL_PROFILES: [&str; 12] = [

@@ -5,11 +5,11 @@
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath};
+use treekeeper_treefile::{Diagnostic, GitFilterOutput, Label};
 
 use super::names::is_shared_by_name;
 use super::{DeclaredMount, Kind, MountEntry};
 use crate::layer::refusal::Limit;
-use crate::treefile::{Diagnostic, GitFilterOutput, Label};
 
 fn diagnostic(code: Code, message: String, primary: Label, help: String) -> Diagnostic {
     Diagnostic {

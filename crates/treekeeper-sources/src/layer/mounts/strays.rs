@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{KEEP_FILE, SOLR_DATA_FILE, printable};
+use treekeeper_treefile::Diagnostic;
 
 use super::{DeclaredMount, refusal};
-use crate::treefile::Diagnostic;
 
 /// Names of files and directories of git, macOS, Windows and KDE.
 const NAMES: [&str; 16] = [

@@ -9,9 +9,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath};
 use treekeeper_secrets::{Ciphertext, SecretNames};
+use treekeeper_treefile::unresolved_conflict;
 
 use super::{Finding, content};
-use crate::treefile::unresolved_conflict;
 
 /// Shorter data cannot hold ciphertext or a conflict.
 const SUSPECT_BYTES_MIN: usize = 20;

@@ -14,9 +14,9 @@ use treekeeper_model::{ContentFault, Encrypted, SharedBytes, ZnodePath, printabl
 use treekeeper_secrets::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
 };
+use treekeeper_treefile::Label;
 
 use super::Rule;
-use crate::treefile::Label;
 
 /// The maximum number of schema violations reported for one znode.
 const VIOLATIONS_MAX: usize = 10;

@@ -34,11 +34,11 @@ use treekeeper_model::{
     json_fault, printable,
 };
 use treekeeper_secrets::SecretNames;
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::diagnostic::file_findings;
+use treekeeper_treefile::{Diagnostic, Label};
 
 use self::content::Inspector;
-use crate::treefile::budget::Budget;
-use crate::treefile::diagnostic::file_findings;
-use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of findings for one tree.
 const FINDINGS_MAX: usize = 100;

@@ -13,11 +13,11 @@ use serde_json::Value;
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::{SourceFile, printable};
+use treekeeper_treefile::budget::Budget;
+use treekeeper_treefile::{Diagnostic, Label};
 
 use super::finding::{pointer_of, printed};
 use super::references;
-use crate::treefile::budget::Budget;
-use crate::treefile::{Diagnostic, Label};
 
 /// The base URI of the repository root. It has a path, so that a reference can't climb above the root unnoticed.
 const TOP: &str = "commit:///top/";

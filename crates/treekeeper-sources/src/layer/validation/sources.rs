@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use treekeeper_model::{Layout, Mount, SourceFile, file_path};
 use treekeeper_secrets::{MASK, has_secrets};
+use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, FileValues, Label};
 
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};
-use crate::treefile::{self, Diagnostic, FileTree, FileValues, Label};
 
 /// The files that a desired tree was made of.
 pub struct Sources<'a> {

@@ -2,8 +2,7 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::printable;
-
-use crate::treefile::{Diagnostic, Label};
+use treekeeper_treefile::{Diagnostic, Label};
 
 /// Returns the warning about a glob that is written at `label`, if it has an unsupported wildcard.
 pub fn wildcard_warning(glob: &str, label: Label) -> Option<Diagnostic> {

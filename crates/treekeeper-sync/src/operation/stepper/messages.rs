@@ -11,7 +11,7 @@ use treekeeper_model::{
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::layer::validation::ValidationSummary;
-use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_treefile::Diagnostic;
 
 use crate::gate::Blocker;
 use crate::operation::{

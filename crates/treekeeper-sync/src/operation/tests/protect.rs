@@ -172,7 +172,7 @@ fn import_honors_configured_and_recorded_protect_globs() {
             name: "a.zk".to_owned(),
             bytes: b"/a\n  v = 1\n".to_vec(),
         };
-        let (tree, _) = treekeeper_sources::treefile::parse(Arc::new(file), &ParseLimits::default());
+        let (tree, _) = treekeeper_treefile::parse(Arc::new(file), &ParseLimits::default());
         let graft = treekeeper_sources::layer::merge_at(
             vec![tree],
             Overlay::Merge,

@@ -10,7 +10,7 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::remedy::{Fix, Inspect, Remedy, Retry};
 use treekeeper_model::{DesiredTree, LiveTree, Mount, Revision, TargetBranch, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
-use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_treefile::Diagnostic;
 
 use crate::operation::LockHeld;
 

@@ -14,7 +14,7 @@ use treekeeper_model::{
     AllowKind, Allowed, ClusterVersion, Failure, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
     printable,
 };
-use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
 use crate::gate::Blocker;

@@ -23,10 +23,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
 use treekeeper_model::{Problem, SecretPaths, ZnodePath, counted};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::{OVERTAKEN, Outcome};
 use treekeeper_sync::plan::Change;
 use treekeeper_sync::remedies::Command;
+use treekeeper_treefile::Diagnostic;
 
 use crate::cli::global::Global;
 use crate::cli::in_clone::{self, Clusters, Purpose};

@@ -32,8 +32,8 @@ use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
 use treekeeper_sources::layer::{ExportedFiles, Rules};
-use treekeeper_sources::treefile::{Exported, LeftOut, PrintOptions, statements};
 use treekeeper_sync::operation::Timestamp;
+use treekeeper_treefile::{Exported, LeftOut, PrintOptions, statements};
 
 use crate::cli::flags::choice;
 use crate::cli::global::Global;

@@ -10,7 +10,7 @@ use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{Line, diagnostics};
 use treekeeper_model::{Problem, counted, printable};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::treefile::{self, Diagnostic};
+use treekeeper_treefile::{self as treefile, Diagnostic};
 
 use crate::cli::global::Global;
 use crate::cli::say;

@@ -9,7 +9,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::reply::{Nothing, Reply};
 use treekeeper_model::Problem;
-use treekeeper_sources::treefile;
+use treekeeper_treefile as treefile;
 
 use crate::cli::global::Global;
 use crate::cli::stdout::print_bytes;

@@ -12,7 +12,7 @@ use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{Problem, counted};
-use treekeeper_sources::treefile::PrintOptions;
+use treekeeper_treefile::PrintOptions;
 
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

@@ -11,7 +11,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{diagnostics, sarif};
 use treekeeper_model::{CommandLine, NAMED_MAX, Problem, listed};
-use treekeeper_sources::treefile::Label;
+use treekeeper_treefile::Label;
 
 use crate::cli::global::Global;
 use crate::cli::say;

@@ -1,7 +1,9 @@
-//! The tree-file language: parses text into a [`FileTree`] with diagnostics, formats files, and prints live trees.
+//! The tree language: parses text into a [`FileTree`] with diagnostics, formats files, and prints live trees.
 //!
-//! Parsing never fails: [`parse`] returns a best-effort tree and every diagnostic. This module does not depend on
-//! layers, plans or ZooKeeper.
+//! This crate is pure, and handles one file at a time. It knows nothing of layers, mounts, plans or git.
+//!
+//! Start with [`parse`], which never fails: it returns a best-effort tree and every [`Diagnostic`]. [`expression`]
+//! evaluates the values of properties, [`canonical()`] formats a file, and [`export()`] prints a live tree.
 
 pub mod budget;
 mod canonical;
@@ -10,6 +12,7 @@ pub mod diagnostic;
 pub mod edit;
 mod encoder;
 mod export;
+pub mod expression;
 mod file_values;
 mod filed;
 mod json;

@@ -2,8 +2,8 @@
 //!
 //! Reporting a misplaced line is up to the parser.
 
-use crate::treefile::siblings::Siblings;
-use crate::treefile::sink::Key;
+use crate::siblings::Siblings;
+use crate::sink::Key;
 
 /// The kind of the last line at an indent.
 #[derive(Clone, Copy, Debug)]

@@ -9,8 +9,8 @@ use std::ops::Range;
 use treekeeper_model::text_file::{readable, text_start};
 use treekeeper_secrets::SecretNames;
 
-use crate::treefile::diagnostic::shown_line;
-use crate::treefile::secrets::secrets_in_file;
+use crate::diagnostic::shown_line;
+use crate::secrets::secrets_in_file;
 
 /// Returns the first lines that differ between a file and its canonical form, at most `lines_max`, as `-` and `+`.
 ///
@@ -124,7 +124,7 @@ mod tests {
     use treekeeper_model::SourceFile;
 
     use super::*;
-    use crate::treefile::{ParseLimits, canonical};
+    use crate::{ParseLimits, canonical};
 
     fn reported(text: &str, lines_max: usize) -> String {
         let source = Arc::new(SourceFile {

@@ -12,7 +12,7 @@ use treekeeper_model::unprintable;
 use treekeeper_secrets::{MASK, SecretNames, apart, secret_in_broken_line};
 
 use super::{Diagnostic, Label};
-use crate::treefile::secrets::secrets_in_line;
+use crate::secrets::secrets_in_line;
 
 /// How many characters of a line are shown.
 const SHOWN_MAX: usize = 120;
@@ -364,7 +364,7 @@ mod tests {
     use treekeeper_model::SourceFile;
     use treekeeper_secrets::SecretNames;
 
-    use crate::treefile::{ParseLimits, parse};
+    use crate::{ParseLimits, parse};
 
     /// Returns the regions of what is wrong with a file, as `line:first-behind`.
     fn regions(bytes: &[u8]) -> String {

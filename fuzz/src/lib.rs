@@ -16,8 +16,8 @@ use treekeeper_model::{
     DataVersion, DesiredTree, LiveNode, LiveTree, SourceFile, ZnodePath, Zxid, decode, encode, json_value,
     write_json,
 };
+use treekeeper_plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_sources::layer::{self, Rules};
-use treekeeper_sync::plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_testkit::wire as client;
 use treekeeper_treefile::expression::{evaluate, evaluate_property};
 use treekeeper_treefile::{FileTree, ParseLimits, canonical, parse, to_json};

@@ -5,10 +5,10 @@ use std::fmt::Write;
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
+use treekeeper_plan::{self as plan, DisplayOptions, Secrets};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::{self, DisplayOptions, Secrets};
 use treekeeper_sync::remedies::{Command, sentence, sentences};
 
 use crate::checker::{Cause, Ending};

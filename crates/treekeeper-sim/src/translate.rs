@@ -8,11 +8,11 @@ use memkeeper::database::{
 };
 use treekeeper_model::acl::{Acl, AclEntry, Identity};
 use treekeeper_model::{ZnodePath, Zxid};
+use treekeeper_plan::acls::{FoundAcl, LiveAcl};
 use treekeeper_sync::exchange::{
     Created, Found, Kind, Mode, Multi, NewNode, Read, Stat, Write as Planned, ZkReply, ZkRequest,
 };
 use treekeeper_sync::operation::{Commitment, OpFault};
-use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl};
 
 use crate::world::Outcome;
 

@@ -10,8 +10,6 @@ pub mod exchange;
 pub mod gate;
 pub mod intervention;
 pub mod operation;
-pub mod plan;
 pub mod reconciler;
 pub mod remedies;
-pub mod snapshot;
 pub mod solr;

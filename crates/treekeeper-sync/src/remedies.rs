@@ -16,8 +16,7 @@ use treekeeper_model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
 use treekeeper_model::{
     AllowKind, BranchChoice, Phrase, Revision, TargetBranch, phrase, printable, shell_word,
 };
-
-use crate::plan::saved::SavedFault;
+use treekeeper_plan::saved::SavedFault;
 
 /// The warning of a command that was to drop safeguards from a daemon's record.
 pub const UNDROPPED_SAFEGUARDS: &str = "no safeguard was dropped, because only the daemon writes their \

@@ -11,10 +11,10 @@ use treekeeper_model::remedy::Fix;
 use treekeeper_model::{
     Overlay, Problem, RESERVED_ROOTS, RootScope, SourceFile, Text, Value, ZnodePath, printable, quoted,
 };
+use treekeeper_plan::Trim;
 use treekeeper_secrets::{MASK, SecretNames, looks_secret};
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
-use treekeeper_sync::plan::Trim;
 use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
 
 use crate::deploy::syncer::Syncer;

@@ -7,8 +7,8 @@ use std::path::Path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
 use treekeeper_model::{Problem, printable, utc};
+use treekeeper_plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_sync::operation::{Receipt, Timestamp};
-use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_sync::remedies;
 
 use super::syncer::Syncer;

@@ -15,12 +15,12 @@ use treekeeper_model::{
     AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, Problem, Reason, RuleSource, Share,
     ZnodePath, printable,
 };
+use treekeeper_plan::{BatchLimits, DeleteBudget, WireSizes};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::action::{Overrides, managed_root};
 use treekeeper_sync::gate::{HostRules, Policy};
 use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
-use treekeeper_sync::plan::{BatchLimits, DeleteBudget, WireSizes};
 
 use super::access::acl_policy;
 use super::hooks;

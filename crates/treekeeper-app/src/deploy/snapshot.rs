@@ -9,9 +9,9 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, printable, utc};
+use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_secrets::{Redaction, SecretNames};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
-use treekeeper_sync::snapshot::Snapshot;
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};

@@ -3,9 +3,9 @@
 
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::{SharedBytes, ZnodePath};
+use treekeeper_plan::{Change, Plan};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Op, Outcome, Receipt, Restricted, Unsaved};
-use treekeeper_sync::plan::{Change, Plan};
 
 use crate::zk::{self, Session};
 

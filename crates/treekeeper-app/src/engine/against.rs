@@ -9,6 +9,9 @@ use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath, phrase};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_plan::{Change, Plan};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
@@ -16,9 +19,6 @@ use treekeeper_sync::operation::{
     Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer, Shell,
     Store, Survey, Timestamp,
 };
-use treekeeper_sync::plan::acls::FoundAcl;
-use treekeeper_sync::plan::{Change, Plan};
-use treekeeper_sync::snapshot::Snapshot;
 use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::annotate::annotate;

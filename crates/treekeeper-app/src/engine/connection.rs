@@ -7,9 +7,9 @@ use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError};
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Problem, Tree, ZnodePath, Zxid};
+use treekeeper_plan::{DiffCache, TreeDigest};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Scope;
-use treekeeper_sync::plan::{DiffCache, TreeDigest};
 
 use super::live::{CacheClient, CacheRequest, LiveTreeSource};
 use crate::zk::{

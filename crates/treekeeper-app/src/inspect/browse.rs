@@ -6,9 +6,9 @@ use treekeeper_core::report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
+use treekeeper_plan::text_view::NumberedLine;
 use treekeeper_secrets::Neighbors;
 use treekeeper_sync::operation::{Depth, Scope};
-use treekeeper_sync::plan::text_view::NumberedLine;
 use treekeeper_sync::solr::SolrCloud;
 
 use super::shown_data::Masks;

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::{Revision, ZnodePath};
+use treekeeper_plan::{Change, property_changes};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::operation::{KnownCommits, Receipt};
-use treekeeper_sync::plan::{Change, property_changes};
 use treekeeper_treefile::{self as treefile, FileValues};
 
 use crate::git::escape;

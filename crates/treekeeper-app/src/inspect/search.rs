@@ -3,8 +3,8 @@
 
 use treekeeper_core::report::znode::{Hit, HitLine, SearchReport};
 use treekeeper_model::{Problem, decode, printable};
+use treekeeper_plan::text_view::{NumberedLine, numbered_lines_among};
 use treekeeper_sync::operation::Scope;
-use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines_among};
 
 use super::browse::readable_cluster;
 use super::shown_data::{Masks, ShownData};

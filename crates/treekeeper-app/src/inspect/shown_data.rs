@@ -4,11 +4,11 @@ use treekeeper_model::backup::is_backup;
 use treekeeper_model::{
     DesiredTree, LiveTree, NodeData, Problem, Revision, SecretPaths, ZnodePath, decode, printable,
 };
+use treekeeper_plan::display::property_text;
+use treekeeper_plan::json::write_data;
+use treekeeper_plan::text_view::{NumberedLine, numbered_lines};
+use treekeeper_plan::{DisplayOptions, Secrets};
 use treekeeper_secrets::{MASK, Neighbors, SecretNames};
-use treekeeper_sync::plan::display::property_text;
-use treekeeper_sync::plan::json::write_data;
-use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};
-use treekeeper_sync::plan::{DisplayOptions, Secrets};
 
 use super::trees::TreeReader;
 use crate::zk::{self, Session};

@@ -8,11 +8,11 @@ use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
+use treekeeper_plan::TreeDigest;
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
-use treekeeper_sync::plan::TreeDigest;
 
 use crate::engine::{self, ChangedFile, ClusterFiles};
 use crate::progress::Progress;

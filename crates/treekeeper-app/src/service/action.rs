@@ -17,6 +17,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Intent, Problem};
+use treekeeper_plan::saved::SavedPlan;
 use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
@@ -24,7 +25,6 @@ use treekeeper_sync::action::{
 };
 use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
-use treekeeper_sync::plan::saved::SavedPlan;
 use treekeeper_sync::remedies::Command;
 
 use super::own_znodes::write;

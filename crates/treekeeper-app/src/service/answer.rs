@@ -23,8 +23,8 @@ use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Problem, ZnodePath, printable_json};
+use treekeeper_plan::Style;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::plan::Style;
 use treekeeper_sync::solr::SolrCloud;
 
 use crate::inspect::browse::{ValueExcerpt, ZnodeDetails};

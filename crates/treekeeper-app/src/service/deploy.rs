@@ -14,9 +14,9 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::status::State;
 use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::{OnDrift, Problem, Revision};
+use treekeeper_plan::saved::SavedPlan;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::plan::saved::SavedPlan;
 
 use super::answer::{Answer, StatusAnswer};
 use super::query::Query;

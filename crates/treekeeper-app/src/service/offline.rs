@@ -6,9 +6,9 @@ use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_model::{Intent, Problem, Revision};
+use treekeeper_plan::saved::SavedOptions;
+use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_sync::operation::{Event, Mode, Timestamp};
-use treekeeper_sync::plan::saved::SavedOptions;
-use treekeeper_sync::snapshot::Snapshot;
 
 use super::ClusterService;
 use super::answer::Answer;

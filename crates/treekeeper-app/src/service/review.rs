@@ -11,8 +11,8 @@ use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};
+use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
-use treekeeper_sync::snapshot::Snapshot;
 use treekeeper_sync::solr;
 
 use super::ClusterService;

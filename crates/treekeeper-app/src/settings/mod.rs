@@ -27,9 +27,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
+use treekeeper_plan::JUTE_MAXBUFFER;
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{LayerLimits, Rules};
-use treekeeper_sync::plan::JUTE_MAXBUFFER;
 use treekeeper_treefile::ParseLimits;
 
 use self::agent::{AgentSettings, HostSettings};

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{self as plan, BatchLimits, Change, Plan};
 use treekeeper_sync::operation::{Denial, Right};
-use treekeeper_sync::plan::acls::FoundAcl;
-use treekeeper_sync::plan::{self, BatchLimits, Change, Plan};
 
 use super::acl_calls::{found_acls, read_acls};
 use super::commit::accepts;

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use treekeeper_model::acl::{self, Acl, AclEntry, CREATE, DELETE, Identity, READ, WRITE};
 use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::{ZnodePath, printable};
+use treekeeper_plan::{Change, Plan};
 use treekeeper_sync::operation::Restricted;
-use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper as wire;
 
 /// The configured ACL of new znodes.

@@ -8,9 +8,9 @@ use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::{LiveTree, Subtrees, ZnodePath, Zxid};
+use treekeeper_plan::acls::{FoundAcl, LiveAcl, SetAcl};
 use treekeeper_sync::exchange::ZkReply;
 use treekeeper_sync::operation::{Scope, Survey};
-use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl, SetAcl};
 use treekeeper_zookeeper as wire;
 use treekeeper_zookeeper::{Error, ErrorCode, Stat};
 

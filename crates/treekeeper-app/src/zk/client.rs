@@ -9,9 +9,9 @@ use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;
 use treekeeper_model::{LiveTree, Observed};
+use treekeeper_plan::Plan;
 use treekeeper_sync::exchange::{Client, Fault, Found, ZkReply, ZkRequest};
 use treekeeper_sync::operation::{Denial, Depth, OpFault, Scope};
-use treekeeper_sync::plan::Plan;
 
 use super::answer::stat_of;
 use super::exchange::UNREADABLE_PAUSE;

@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
+use treekeeper_plan::Plan;
 use treekeeper_sync::exchange::{Client as _, Pipeline, ServerCheck, ZkReply};
 use treekeeper_sync::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
-use treekeeper_sync::plan::Plan;
 
 use super::acl_calls::set_acls;
 use super::guard::Guards;

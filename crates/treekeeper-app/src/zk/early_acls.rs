@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use treekeeper_model::ZnodePath;
-use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_plan::acls::FoundAcl;
 
 /// The age at which an ACL is read again: a few round trips, but not a wait for the lock or for a command.
 const AGE_MAX: Duration = Duration::from_secs(2);

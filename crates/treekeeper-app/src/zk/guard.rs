@@ -10,10 +10,10 @@ use std::sync::{Mutex, PoisonError};
 use futures_util::stream::{self, StreamExt};
 use treekeeper_model::acl::{Acl, CREATE, DELETE};
 use treekeeper_model::{ZnodePath, Zxid};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Change, Plan};
 use treekeeper_sync::exchange::{Multi, Write, ZkReply};
 use treekeeper_sync::operation::OpFault;
-use treekeeper_sync::plan::acls::FoundAcl;
-use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiWrite};
 
 use super::acl::wire_acl;

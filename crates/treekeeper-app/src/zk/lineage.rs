@@ -7,8 +7,8 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_model::backup::{DataPart, PartName};
 use treekeeper_model::deleted_acls::{ACLS_PATH, AclStore, part_path};
 use treekeeper_model::{DataVersion, ZnodePath, Zxid};
+use treekeeper_plan::acls::{FoundAcl, LiveAcl};
 use treekeeper_sync::operation::{AclLineage, LineageQuery};
-use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl};
 
 use super::acl_calls::found_acls;
 use super::{Session, ZkError};

@@ -6,9 +6,9 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::{Acl, AclEntry, Identity};
 use treekeeper_model::backup::is_backup;
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Change, Plan};
 use treekeeper_sync::operation::{Commitment, Op, Restricted};
-use treekeeper_sync::plan::acls::FoundAcl;
-use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{Error, ErrorCode};
 
 use super::acl::{NewAcl, NewAcls, readable, wire_acl};

@@ -72,7 +72,7 @@ pub struct SessionOptions {
     #[default(Duration::from_secs(60))]
     pub request_timeout: Duration,
     /// The servers' limit on a request, and so on a znode.
-    #[default(treekeeper_sync::plan::JUTE_MAXBUFFER)]
+    #[default(treekeeper_plan::JUTE_MAXBUFFER)]
     pub jute_maxbuffer: usize,
     /// The hosts' node; `None` for the one that the cluster names, else `/hosts`.
     pub hosts: Option<HostsPath>,

@@ -16,8 +16,8 @@ use treekeeper_model::hardening::{
 };
 use treekeeper_model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
 use treekeeper_model::{ZnodePath, printable};
+use treekeeper_plan::acls::FoundAcl;
 use treekeeper_sync::exchange::{Client, Kind, Mode};
-use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_zookeeper::Error;
 
 use super::acl::NewAcls;

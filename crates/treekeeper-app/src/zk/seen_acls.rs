@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use treekeeper_model::acl::Acl;
 use treekeeper_model::{LiveTree, ZnodePath, Zxid};
-use treekeeper_sync::plan::acls::LiveAcl;
+use treekeeper_plan::acls::LiveAcl;
 use treekeeper_zookeeper::{self as wire, Stat};
 
 use super::acl::acl_of_entries;

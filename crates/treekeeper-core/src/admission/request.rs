@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{Intent, OnDrift, Problem, Revision};
+use treekeeper_plan::saved::SavedPlan;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::Mode;
-use treekeeper_sync::plan::saved::SavedPlan;
 
 use crate::promotion::SyncTarget;
 use crate::report::problem::repair_must_overwrite;

@@ -1,9 +1,9 @@
 //! The execution of an operation together with its follow-up steps.
 
 use treekeeper_model::Problem;
+use treekeeper_plan::Plan;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt};
-use treekeeper_sync::plan::Plan;
 use treekeeper_sync::remedies::Command;
 
 use super::connection::{ClusterClient, Connection};

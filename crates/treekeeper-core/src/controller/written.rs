@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use treekeeper_model::{
     DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, Zxid, json_object,
 };
-use treekeeper_sync::plan::{Change, Plan, between};
+use treekeeper_plan::{Change, Plan, between};
 
 use super::connection::ClusterClient;
 

@@ -11,7 +11,7 @@ pub use exits::{EXITS, ExitMeaning, exit};
 pub use read::entries;
 
 use treekeeper_model::code::Code;
-use treekeeper_sync::plan::similarity;
+use treekeeper_plan::similarity;
 
 /// One entry of the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
+use treekeeper_plan::Counts;
 use treekeeper_secrets::masked_reason;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
-use treekeeper_sync::plan::Counts;
 use treekeeper_sync::remedies::Command;
 
 use super::*;

@@ -2,9 +2,9 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{AllowKind, Phrase, Revision};
+use treekeeper_plan::{Origin, OrphanReason};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::{Origin, OrphanReason};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use crate::outcome::{OutcomeWord, reasons};

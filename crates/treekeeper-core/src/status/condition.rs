@@ -8,8 +8,8 @@ use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
 use treekeeper_model::{Fragment, GitFailure, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
+use treekeeper_plan::Counts;
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
-use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
 use super::inputs::HeldBack;

@@ -7,8 +7,8 @@ use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Fragment, Phrase, Revision, counted, phrase};
+use treekeeper_plan::{Change, Counts};
 use treekeeper_sync::operation::{OVERTAKEN, Outcome, Receipt};
-use treekeeper_sync::plan::{Change, Counts};
 
 /// The measured drift of the live tree from the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]

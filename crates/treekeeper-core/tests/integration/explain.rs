@@ -21,6 +21,8 @@ use treekeeper_model::{
     BranchChoice, ClusterVersion, Overlay, Ownership, OwnershipRule, Relation, Revision, RuleSource, Share,
     SourceFile, TargetBranch, Text, Value, ZnodePath,
 };
+use treekeeper_plan::saved::{SavedFault, StaleItem};
+use treekeeper_plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
 use treekeeper_sources::layer::{
@@ -28,8 +30,6 @@ use treekeeper_sources::layer::{
 };
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 use treekeeper_sync::operation::{OpFault, Refusal, Stale};
-use treekeeper_sync::plan::saved::{SavedFault, StaleItem};
-use treekeeper_sync::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
 use treekeeper_sync::remedies::{Command, sentence};
 use treekeeper_treefile::{Diagnostic, Label, ParseLimits, parse, warnings};
 

@@ -21,9 +21,9 @@ use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
+use treekeeper_plan::Style;
 use treekeeper_sync::access::judge;
 use treekeeper_sync::action::{PathText, Role};
-use treekeeper_sync::plan::Style;
 
 use super::form::fields;
 use super::gate::{Caller, withheld};

@@ -9,6 +9,8 @@ use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Relation, Revision, SourceFile, Tree, ZnodePath};
+use treekeeper_plan::BatchLimits;
+use treekeeper_plan::acls::{FoundAcl, SetAcl};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::exchange::{
@@ -20,8 +22,6 @@ use treekeeper_sync::operation::{
     BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
     Timestamp,
 };
-use treekeeper_sync::plan::BatchLimits;
-use treekeeper_sync::plan::acls::{FoundAcl, SetAcl};
 
 use super::ensemble::{Ensemble, READERS, address, revision};
 use super::{AclBug, Commit, Mishap, tree_file};

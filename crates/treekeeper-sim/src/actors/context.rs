@@ -8,10 +8,10 @@ use treekeeper_model::acl::Identity;
 use treekeeper_model::acl_rules::{AclMode, AclPolicy};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::{Safeguard, Safeguards};
+use treekeeper_plan::{BatchLimits, DeleteBudget};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sync::gate::{Expected, HostRules};
 use treekeeper_sync::operation::{BackupRules, Context, FollowUpRules, Hook};
-use treekeeper_sync::plan::{BatchLimits, DeleteBudget};
 
 use super::{Scene, Setting};
 use crate::commit::READERS;

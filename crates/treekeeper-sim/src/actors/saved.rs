@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use treekeeper_model::{OnDrift, Overlay};
+use treekeeper_plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
 use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
 
 use super::Scene;
 

@@ -11,11 +11,11 @@ use treekeeper_model::{
     Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, SourceFile, Text,
     Value, ZnodePath,
 };
+use treekeeper_plan::{DriftFingerprint, Trim};
 use treekeeper_sources::layer::{LayerLimits, Rules, merge_at};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
-use treekeeper_sync::plan::{DriftFingerprint, Trim};
 use treekeeper_treefile::{ParseLimits, parse};
 
 use super::Scene;

@@ -2,8 +2,8 @@
 
 use memkeeper::database::Request;
 use treekeeper_model::ZnodePath;
+use treekeeper_plan::acls::{FoundAcl, SetAcl};
 use treekeeper_sync::exchange::ZkReply;
-use treekeeper_sync::plan::acls::{FoundAcl, SetAcl};
 
 use crate::process::{Answer, Session, SessionError};
 use crate::translate::{entries, found_acl, op_fault};

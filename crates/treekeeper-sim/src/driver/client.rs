@@ -7,9 +7,9 @@ use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::{ClusterVersion, LiveTree, Observed, Zxid};
+use treekeeper_plan::Plan;
 use treekeeper_sync::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
 use treekeeper_sync::operation::{Denial, Depth, Scope};
-use treekeeper_sync::plan::Plan;
 
 use super::run::read_cluster;
 use crate::process::{Clock, Session, SessionError};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::{LiveTree, ZnodePath};
+use treekeeper_plan::DiffCache;
 use treekeeper_sync::exchange::{Expected, TreeCache};
 use treekeeper_sync::operation::stepper::Stepper;
 use treekeeper_sync::operation::{Operation, Scope};
-use treekeeper_sync::plan::DiffCache;
 
 use super::remembered::{Known, Remembered};
 use super::session::{Session, SessionError};

@@ -1,7 +1,7 @@
 //! What a session that lasts remembers from one operation to the next.
 
+use treekeeper_plan::DiffCache;
 use treekeeper_sync::exchange::TreeCache;
-use treekeeper_sync::plan::DiffCache;
 
 use crate::world::Watch;
 

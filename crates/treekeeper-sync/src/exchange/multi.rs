@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use treekeeper_model::{DataVersion, SharedBytes, ZnodePath};
+use treekeeper_plan::{Change, Plan};
 
 use crate::operation::{Commitment, Op};
-use crate::plan::{Change, Plan};
 
 /// A transaction: some operations, changes of a plan, and more operations.
 #[derive(Clone, Debug)]

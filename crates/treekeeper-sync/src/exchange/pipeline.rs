@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use treekeeper_model::Zxid;
+use treekeeper_plan::acls::SetAcl;
 
 use super::{Multi, ZkReply};
 use crate::operation::{CommitAnswer, Commitment};
-use crate::plan::acls::SetAcl;
 
 /// Sends the transactions of a commitment: the first alone, then up to the commitment's limit at once.
 #[derive(Debug)]

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::{DataVersion, ZnodePath};
+use treekeeper_plan::Plan;
 
 use super::multi::Body;
 use super::prepare::absent_nodes;
 use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
 use crate::operation::{Absent, Commitment, Op, OpFault, ServerCheckAnswer};
-use crate::plan::Plan;
 
 /// How often one transaction is sent while the connection keeps breaking: nothing is applied, so retrying is
 /// safe.

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{DataVersion, LiveNode, SharedBytes, Tree, ZnodePath, Zxid};
+use treekeeper_plan::{Change, Plan};
 
 use super::guesses_for_tests::Guesses;
 use super::*;
 use crate::operation::{CommitAnswer, Commitment, Op, OpFault, Transaction};
-use crate::plan::{Change, Plan};
 
 /// Returns the message of the assertion that this breaks.
 fn broken(work: impl FnOnce()) -> String {

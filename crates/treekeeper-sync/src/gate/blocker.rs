@@ -9,11 +9,11 @@ use treekeeper_model::{
     BranchChoice, ClusterVersion, Phrase, Relation, Revision, TargetBranch, ZnodePath, listed, phrase,
     printable,
 };
+use treekeeper_plan::acls::AclFault;
+use treekeeper_plan::{NestedCluster, OverBudget, TakeoverLosses};
 
 use super::hosts::missing;
 use super::{Absence, Conflicts, Withheld};
-use crate::plan::acls::AclFault;
-use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
 use crate::solr::{BrokenConfigset, SchemaFinding};
 
 /// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.

@@ -7,8 +7,7 @@ use std::ops::Range;
 
 use similar::DiffOp;
 use treekeeper_model::{DesiredTree, Properties, Text, Value, ZnodePath, decode, json_object, write_json};
-
-use crate::plan::align;
+use treekeeper_plan::align;
 
 /// The three versions that are compared.
 #[derive(Clone, Copy)]

@@ -3,13 +3,13 @@
 use jiff::SignedDuration;
 use treekeeper_model::cluster::{ROSTER_PATH, RosterEntry};
 use treekeeper_model::{Intent, ZnodePath, utc};
+use treekeeper_plan::TreeDigest;
 
 use super::evaluate::{Deployment, Evaluated, Subject};
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
 use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
-use crate::plan::TreeDigest;
 
 /// How long a command relies on the pauses that it read when it started.
 const PAUSES_AGE_MAX: SignedDuration = SignedDuration::from_secs(2);

@@ -28,6 +28,8 @@ use std::sync::Arc;
 use futures_util::future::LocalBoxFuture;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{DesiredNode, Intent, Layers, Tree};
+use treekeeper_plan::DiffCache;
+use treekeeper_plan::saved::SavedPlan;
 use treekeeper_secrets::Redaction;
 use treekeeper_sources::layer::Rules;
 
@@ -35,8 +37,6 @@ use self::progress::Progress;
 use self::run::Run;
 use crate::action::Overrides;
 use crate::gate::Policy;
-use crate::plan::DiffCache;
-use crate::plan::saved::SavedPlan;
 
 pub use jiff::Timestamp;
 use preview::overtaken;

@@ -2,10 +2,10 @@
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, Revision};
+use treekeeper_plan::DiffCache;
 
 use super::{Outcome, Receipt, Shell};
 use crate::gate::Blocker;
-use crate::plan::DiffCache;
 
 /// The input and output that all steps share.
 pub struct Run<'a> {

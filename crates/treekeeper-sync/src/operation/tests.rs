@@ -26,6 +26,7 @@ use treekeeper_model::{
     Bump, ClusterVersion, DataVersion, Failure, FailureKind, Intent, LiveNode, LiveTree, Observed, OnDrift,
     Overlay, Relation, Revision, SourceFile, Text, Tree, ZnodePath, Zxid,
 };
+use treekeeper_plan::{BatchLimits, Change, DeleteBudget, Trim};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::LayerLimits;
 use treekeeper_treefile::ParseLimits;
@@ -33,7 +34,6 @@ use treekeeper_treefile::ParseLimits;
 use super::stepper::{Answer, Request, Stepper};
 use super::*;
 use crate::gate::{HostRules, Policy};
-use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::remedies::{Command, sentence, sentences};
 
 const OLD: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";

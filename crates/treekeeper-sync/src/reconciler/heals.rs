@@ -8,9 +8,9 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{Revision, ZnodePath};
+use treekeeper_plan::{DriftFingerprint, Plan};
 
 use super::Moment;
-use crate::plan::{DriftFingerprint, Plan};
 
 /// The delays before the second and third heal of a znode if the same change returns. After the third heal, the znode
 /// is contested.
@@ -223,9 +223,9 @@ impl Heals {
 #[cfg(test)]
 mod tests {
     use treekeeper_model::{DataVersion, SharedBytes, Zxid};
+    use treekeeper_plan::Change;
 
     use super::*;
-    use crate::plan::Change;
 
     fn s(seconds: u64) -> Moment {
         Duration::from_secs(seconds)

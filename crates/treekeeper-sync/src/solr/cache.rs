@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use treekeeper_model::{DataVersion, SharedBytes, ZnodePath, printable};
+use treekeeper_plan::Change;
 
 use super::configsets::{Configset, is_essential};
 use super::files::Files;
 use super::xml::path_of;
-use crate::plan::Change;
 
 /// The data versions at which a file starts if it may have existed before. Few files are edited as often as the lowest.
 const FIRST_VERSIONS: Range<u64> = 20..120;

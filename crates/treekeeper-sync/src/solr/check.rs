@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::Plan;
 
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
@@ -17,7 +18,6 @@ use super::probe::{Baseline, Probe};
 use super::rules::CheckRules;
 use super::schema::{LoadCheck, SchemaCheck};
 use super::xml::FileSet;
-use crate::plan::Plan;
 
 /// The configsets that a plan changes.
 #[derive(Debug, Default)]

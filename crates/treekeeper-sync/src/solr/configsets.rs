@@ -6,10 +6,10 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::{Change, Plan};
 
 use super::cloud::{OwnFiles, SolrCloud};
 use super::layout::CONFIG_FILE;
-use crate::plan::{Change, Plan};
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.
 pub const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::{LiveNode, LiveTree, printable};
+use treekeeper_plan::Change;
 
 use super::cloud::OwnFiles;
 use super::config::{CLASSIC_SCHEMA, SolrConfig};
@@ -12,7 +13,6 @@ use super::hidden_edits;
 use super::layout::{CONFIG_FILE, MISPLACED};
 use super::overlay::OVERLAY_FILE;
 use super::xml::FileSet;
-use crate::plan::Change;
 
 /// A configset with the changes of a plan. Files are named relative to the configset.
 pub(super) struct Files<'a> {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::Value;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::JUTE_MAXBUFFER;
 
 use super::api::Nodes;
 use super::files::Files;
-use crate::plan::JUTE_MAXBUFFER;
 
 /// The overhead of a reply: its header, the data's length and the stat.
 const REPLY_BYTES: usize = 88;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use treekeeper_model::{Mount, SourceFile, printable};
+use treekeeper_plan::Plan;
 
 use super::documents::is_schema;
 use super::layout::{CONF, configset_of};
-use crate::plan::Plan;
 
 /// Returns a warning for each schema that the plan writes outside a configset, and for each `modified` one that no
 /// mount covers; safe to print.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use memkeeper::database::{
     Acl, Check, Create, CreateMode, CreateReply, Delete, Reads, Request, SetData, Write,
 };
-use treekeeper_sync::plan::Change;
+use treekeeper_plan::Change;
 use treekeeper_testkit::wire::connection::{Connection, new_session};
 use treekeeper_testkit::wire::{encode_request, integer};
 

@@ -8,13 +8,13 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_plan::{self as plan, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::operation::stepper::{Answer, Request as Step, Stepper};
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions, Timestamp,
 };
-use treekeeper_sync::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use crate::Options;

@@ -7,10 +7,10 @@ use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
 use treekeeper_model::Problem;
+use treekeeper_plan::Secrets;
+use treekeeper_plan::json::PlanAnnotations;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::{Event, Receipt};
-use treekeeper_sync::plan::Secrets;
-use treekeeper_sync::plan::json::PlanAnnotations;
 
 use super::global::Global;
 use super::output::{JsonReceipt, print_answer, print_performed, reveal, reveal_program_output};

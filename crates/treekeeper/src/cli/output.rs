@@ -10,8 +10,8 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::{Line, ending};
 use treekeeper_model::{Problem, printable};
+use treekeeper_plan::Style;
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::plan::Style;
 use treekeeper_sync::remedies::Command;
 
 use super::fold::{self, FoldedSentences};

@@ -12,8 +12,8 @@ use treekeeper_core::notification::Notification;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, Node, WithProperties};
 use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, status};
+use treekeeper_plan::json::Changes;
 use treekeeper_sync::access::NewToken;
-use treekeeper_sync::plan::json::Changes;
 
 use super::commands::{dev_server, export, get, ls, man, resolve, serve, tree};
 use super::reply;

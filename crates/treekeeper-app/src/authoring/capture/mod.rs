@@ -17,10 +17,10 @@ use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, printable};
+use treekeeper_plan::Change;
 use treekeeper_sources::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Scope;
-use treekeeper_sync::plan::Change;
 use treekeeper_treefile::Diagnostic;
 
 use self::acl_rules::ClosedZnodes;

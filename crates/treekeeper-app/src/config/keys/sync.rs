@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_model::Layers;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;
-use treekeeper_sync::plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
+use treekeeper_plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
 use treekeeper_treefile::ParseLimits;
 
 use crate::duration::seconds;

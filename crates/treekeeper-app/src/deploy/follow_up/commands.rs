@@ -6,8 +6,8 @@ use treekeeper_core::controller::steps::commit_of;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, StepResult};
 use treekeeper_model::{Revision, SecretPaths, ZnodePath, abridged, printable};
+use treekeeper_plan::Plan;
 use treekeeper_sync::operation::{Hook, Receipt};
-use treekeeper_sync::plan::Plan;
 
 use crate::deploy::syncer::Syncer;
 use crate::program::{Output, Program, ProgramError};

@@ -11,14 +11,14 @@ use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{
     Failure, LiveTree, NAMED_MAX, Observed, Relation, Revision, ZnodePath, counted, listed, printable,
 };
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Plan, TreeDigest};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
     Evaluation, Event, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending, Scope,
     ServerCheckAnswer, Shell, Store, Survey, Timestamp,
 };
-use treekeeper_sync::plan::acls::FoundAcl;
-use treekeeper_sync::plan::{Plan, TreeDigest};
 use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::Driver;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::{OnDrift, Problem, ZnodePath};
+use treekeeper_plan::acls::AclChange;
+use treekeeper_plan::{Change, Plan, SpareReason};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};
-use treekeeper_sync::plan::acls::AclChange;
-use treekeeper_sync::plan::{Change, Plan, SpareReason};
 use treekeeper_sync::reconciler::{self, Ending, Event, HealScope};
 
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
+use treekeeper_plan::{Change, DriftFingerprint, Plan};
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
-use treekeeper_sync::plan::{Change, DriftFingerprint, Plan};
 use treekeeper_sync::reconciler::{Event, HealScope, Heals};
 
 use super::UNWATCHED_PAUSE;

@@ -9,7 +9,7 @@ use treekeeper_model::acl::{Acl, Identity, READ, letters};
 use treekeeper_model::acl_rules::{ANYONE, AclRule, SELF};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Subtrees, ZnodePath, printable_json};
-use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_plan::acls::FoundAcl;
 
 /// ACL rules that reproduce the current ACLs of a subtree.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

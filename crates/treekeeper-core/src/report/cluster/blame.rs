@@ -4,7 +4,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::{OwnershipRule, Phrase, Revision, RuleSource, Share, phrase, printable};
-use treekeeper_sync::plan::text_view::NumberedLine;
+use treekeeper_plan::text_view::NumberedLine;
 
 use crate::report::hint::Invocation;
 

@@ -9,7 +9,7 @@ use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::{named_commit, quoted_subject};
 use treekeeper_model::{Revision, brief_duration, counted, listed, phrase, printable};
-use treekeeper_sync::plan::Counts;
+use treekeeper_plan::Counts;
 
 use crate::report::hint::Invocation;
 use crate::status::drift::and_acls;

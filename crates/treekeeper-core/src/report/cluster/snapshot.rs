@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::{brief_duration, printable};
-use treekeeper_sync::snapshot::Snapshot;
+use treekeeper_plan::snapshot::Snapshot;
 
 /// A snapshot, as reported with a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -6,9 +6,9 @@ use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{
     CommandLine, NAMED_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
 };
+use treekeeper_plan::display::{conflict_texts, escaped, kept_text, reverted_text};
+use treekeeper_plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text, reverted_text};
-use treekeeper_sync::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use treekeeper_sync::remedies::safe_steps;
 
 use crate::report::follow_up;

@@ -5,7 +5,7 @@
 
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
-use treekeeper_sync::plan::json::Changes;
+use treekeeper_plan::json::Changes;
 
 /// A znode with its descendants.
 #[derive(JsonSchema)]

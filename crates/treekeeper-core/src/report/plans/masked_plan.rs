@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, ZnodePath};
+use treekeeper_plan::display::{Colour, change_lines, rest_lines, summary};
+use treekeeper_plan::json::{PlanAnnotations, write_plan_with};
+use treekeeper_plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};
 use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::display::{Colour, change_lines, rest_lines, summary};
-use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
-use treekeeper_sync::plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};
 use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};

@@ -5,10 +5,10 @@
 use std::fmt::{self, Write};
 
 use treekeeper_model::printable_json;
+use treekeeper_plan::display::write_plan;
+use treekeeper_plan::json::{PlanAnnotations, write_plan_with};
+use treekeeper_plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::plan::display::write_plan;
-use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
-use treekeeper_sync::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
 use treekeeper_sync::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY, orphans_go_by};
 
 use crate::report::base::BaseReport;

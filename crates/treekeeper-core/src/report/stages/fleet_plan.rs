@@ -155,7 +155,7 @@ impl PlanGroup {
             let without_effect = plan.receipt.without_effect.iter();
             text.extend(without_effect.map(|note| format!("note: {note}\n")));
             // Writing to a string cannot fail.
-            let _ = plan.write_text(&mut text, treekeeper_sync::plan::Style::Plain, false);
+            let _ = plan.write_text(&mut text, treekeeper_plan::Style::Plain, false);
         }
         if text.len() > TEXT_BYTES_MAX {
             text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));

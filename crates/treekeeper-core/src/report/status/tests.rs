@@ -3,9 +3,9 @@
 use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::{DataVersion, Failure, Observed, Revision};
+use treekeeper_plan::Counts;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
-use treekeeper_sync::plan::Counts;
 use treekeeper_sync::remedies::Command;
 
 use crate::observation::ReadingWithRecords;

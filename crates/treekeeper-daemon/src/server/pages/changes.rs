@@ -6,8 +6,8 @@ use serde::Deserialize;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 use treekeeper_model::{Phrase, ZnodePath, printable};
-use treekeeper_sync::plan::Origin;
-use treekeeper_sync::plan::display::Colour;
+use treekeeper_plan::Origin;
+use treekeeper_plan::display::Colour;
 
 use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
 use crate::server::form::address;

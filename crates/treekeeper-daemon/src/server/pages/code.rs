@@ -3,7 +3,7 @@
 //! The tokens of a line always add up to the line, and templates escape them, so a wrong guess costs only a color.
 
 use treekeeper_formats::Format;
-use treekeeper_sync::plan::text_view::NumberedLine;
+use treekeeper_plan::text_view::NumberedLine;
 
 /// Lines of one text on a page.
 pub(super) const LINES_MAX: usize = 5_000;

@@ -16,8 +16,8 @@ use treekeeper_core::report::blame::{
 use treekeeper_core::report::znode::{ChildReport, LevelReport};
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
+use treekeeper_plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::plan::text_view::{NumberedLine, Row, side_by_side};
 
 use super::code::{self, LINES_MAX, Line, untabbed};
 use super::reads::{read, read_optional};

@@ -18,11 +18,11 @@ use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{DesiredTree, Failure, GitFailure, Intent, OnDrift, Problem, Revision, ZnodePath};
+use treekeeper_plan::TreeDigest;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Edit, Event, Mode, Outcome, Receipt, Restore, Timestamp};
-use treekeeper_sync::plan::TreeDigest;
 use treekeeper_sync::remedies;
 use treekeeper_sync::solr;
 

@@ -22,6 +22,7 @@ pub use window::SLOW_ROUND_TRIP;
 
 use smart_default::SmartDefault;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
+use treekeeper_plan::JUTE_MAXBUFFER;
 
 use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;
@@ -30,7 +31,6 @@ use self::lookahead::Lookahead;
 use self::window::Window;
 use super::{Fault, Found, Stat};
 use crate::operation::{OpFault, Scope};
-use crate::plan::JUTE_MAXBUFFER;
 
 /// How many reads a request holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use treekeeper_model::Failure;
 use treekeeper_model::backup::{self, BACKUPS_PATH};
 use treekeeper_model::deleted_acls::ACLS_PATH;
+use treekeeper_plan::{self as plan, Plan};
 
 use super::evaluate::Subject;
 use super::lock::Lock;
@@ -21,7 +22,6 @@ use super::run::{End, Run, Setback};
 use super::transactions::Assembler;
 use super::transactions::acl_phase::probes;
 use super::{Backup, CommitAnswer, Commitment, Event, Op, Outcome, Unsaved};
-use crate::plan::{self, Plan};
 
 /// Backs up the data that the plan overwrites, and returns the plan's transactions, which may include that backup.
 pub async fn save(

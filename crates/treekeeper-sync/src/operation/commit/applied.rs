@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::acl::Acl;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::Plan;
+use treekeeper_plan::acls::FoundAcl;
 
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::Run;
 use crate::operation::{Goal, Receipt};
-use crate::plan::Plan;
-use crate::plan::acls::FoundAcl;
 
 /// Completes the record of an applied plan, and reads its ACLs back, because some servers drop entries.
 pub async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, progress: &mut Progress<'_>) {

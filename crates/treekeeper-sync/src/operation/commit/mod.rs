@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{Failure, ZnodePath, printable};
+use treekeeper_plan::acls::AclFault;
 
 use super::lock::Lock;
 use super::progress::Progress;
@@ -15,7 +16,6 @@ use super::run::{End, Run, Setback};
 use super::transactions::acl_phase::is_probe;
 use super::{CommitAnswer, Commitment, Denial, OpFault, Right};
 use crate::gate::Blocker;
-use crate::plan::acls::AclFault;
 
 pub use applied::report_applied;
 

@@ -9,13 +9,13 @@ use treekeeper_model::{
     Bump, DesiredNode, DesiredTree, Failure, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Tree,
     printable,
 };
+use treekeeper_plan::{Change, Plan, TreeDigest};
 use treekeeper_secrets::Ciphertext;
 
 use super::{Deployment, Evaluated};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Mode, Receipt};
-use crate::plan::{Change, Plan, TreeDigest};
 
 /// The maximum number of reasons for missing plaintext that a plan lists.
 const REASONS_MAX: usize = 5;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Bump, DesiredTree};
+use treekeeper_plan::TreeDigest;
 use treekeeper_secrets::Redaction;
 
 use self::earlier::EarlierCommits;
@@ -17,7 +18,6 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
 use crate::gate::{Policy, Recurrence, Target, UndoneChange};
-use crate::plan::TreeDigest;
 
 /// The source of an operation's changes.
 pub enum Subject<'a> {

@@ -4,10 +4,10 @@
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState, StateNode};
 use treekeeper_model::{Allowance, Allowed, Bump, ClusterVersion, Intent, Observed, Revision, ZnodePath};
+use treekeeper_plan::TreeDigest;
 
 use crate::gate::{self, Policy, Target};
 use crate::operation::{Mode, SyncOptions};
-use crate::plan::TreeDigest;
 
 /// A commit beside the versions that a cluster records.
 #[derive(Clone, Copy)]

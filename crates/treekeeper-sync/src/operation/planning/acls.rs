@@ -12,6 +12,11 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::deleted_acls::DeletedAcl;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{DesiredTree, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable, quoted};
+use treekeeper_plan::acls::{
+    AclCheck, AclFault, AclMatcher, AclSelection, AclVerdict, Creation, FoundAcl, Target,
+    creates_solr_security,
+};
+use treekeeper_plan::{Change, DiffCache, Plan};
 
 use super::deleted_acls::{AclWrites, Deletions, read_lineage, remembered};
 use super::restored_acls::{
@@ -22,11 +27,6 @@ use crate::operation::evaluate::Deployment;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{AclLineage, Goal, Operation, Receipt, Scope};
-use crate::plan::acls::{
-    AclCheck, AclFault, AclMatcher, AclSelection, AclVerdict, Creation, FoundAcl, Target,
-    creates_solr_security,
-};
-use crate::plan::{Change, DiffCache, Plan};
 
 /// The result of checking a plan's ACLs.
 pub struct AclOutcome {

@@ -10,12 +10,12 @@ use std::mem::take;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{DesiredTree, LiveTree, NodeId, ZnodePath};
+use treekeeper_plan::{Change, Plan};
 
 use super::restore;
 use super::undone::has_data_of;
 use crate::operation::Restore;
 use crate::operation::evaluate::Deployment;
-use crate::plan::{Change, Plan};
 use crate::solr::layout::CONFIG_FILE;
 
 impl Deployment<'_> {

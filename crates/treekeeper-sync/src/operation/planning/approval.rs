@@ -3,13 +3,13 @@
 use std::mem::take;
 
 use treekeeper_model::{ZnodePath, Zxid};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Change, Plan};
 
 use super::CheckedPlan;
 use crate::operation::progress::Progress;
 use crate::operation::run::{End, Run, Setback};
 use crate::operation::{ApprovalRequest, Goal, Hook, OpFault, Operation, Outcome, Receipt};
-use crate::plan::acls::FoundAcl;
-use crate::plan::{Change, Plan};
 
 /// Records Solr's state if a reload will follow, and lets the operator's commands refuse the plan.
 pub async fn approve(

@@ -7,6 +7,7 @@ use treekeeper_model::cluster::{Rollout, named_canaries};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{DesiredTree, Failure, Intent, LiveTree, NAMED_MAX, RootScope, listed, printable};
+use treekeeper_plan::{self as plan, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 use treekeeper_secrets::Redaction;
 
 use super::{Draft, saved};
@@ -18,7 +19,6 @@ use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::run::{End, Run};
 use crate::operation::types::denial;
 use crate::operation::{Event, Mode, Receipt};
-use crate::plan::{self, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.
 pub(super) fn check_sync(

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::{Acl, Identity, READ};
+use treekeeper_plan::acls::AclFault;
+use treekeeper_plan::{Change, Plan};
 
 use crate::gate::Blocker;
 use crate::operation::run::{End, Run};
 use crate::operation::{Edit, Goal, Operation, Scope};
-use crate::plan::acls::AclFault;
-use crate::plan::{Change, Plan};
 
 /// A write in a marked subtree.
 struct MarkedWrite {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use treekeeper_model::cluster::Phase;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{Allowed, DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_plan::{self as plan, DiffCache, DiffOptions, Plan, Protections, TreeDigest};
 use treekeeper_sources::layer;
 
 use crate::gate;
@@ -14,7 +15,6 @@ use crate::operation::evaluate::{Deployment, Evaluated};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Event, Mode, Scope};
-use crate::plan::{self, DiffCache, DiffOptions, Plan, Protections, TreeDigest};
 
 /// The maximum number of commits searched for a live value, newest first: each is evaluated under the lock.
 const BETWEEN_MAX: usize = 50;

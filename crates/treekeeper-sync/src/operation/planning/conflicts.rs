@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::{DesiredTree, LiveTree, Relation, Revision, ZnodePath};
+use treekeeper_plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 
 use crate::gate::{Blocker, Conflicts};
 use crate::operation::evaluate::Deployment;
-use crate::plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 
 impl Deployment<'_> {
     /// Removes other clients' znodes from a plan, and marks the changes that would overwrite their writes.

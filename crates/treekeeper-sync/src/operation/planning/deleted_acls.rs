@@ -11,12 +11,12 @@ use treekeeper_model::deleted_acls::{
     part_path,
 };
 use treekeeper_model::{DataVersion, NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::acls::{AclFault, FoundAcl};
+use treekeeper_plan::{Change, Plan};
 
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::{End, Run};
 use crate::operation::{AclLineage, LineageQuery, Op, Operation, Receipt};
-use crate::plan::acls::{AclFault, FoundAcl};
-use crate::plan::{Change, Plan};
 
 /// The writes that remember ACLs before the plan deletes their znodes.
 #[derive(Default)]

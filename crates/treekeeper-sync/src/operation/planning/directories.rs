@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::cluster::Phase;
 use treekeeper_model::{DesiredTree, Intent, LiveNode, LiveTree, Revision, ZnodePath, printable};
+use treekeeper_plan::{Change, Plan};
 
 use crate::gate::Blocker;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::plan::{Change, Plan};
 
 impl Deployment<'_> {
     /// Returns a commit that must be read to know what a former root at or in a directory consisted of.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
+use treekeeper_plan::{Change, DriftCheck, Origins, Plan};
 
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
-use crate::plan::{Change, DriftCheck, Origins, Plan};
 use crate::solr::layout::configset_of;
 
 impl Deployment<'_> {

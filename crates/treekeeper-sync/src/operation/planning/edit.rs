@@ -8,10 +8,10 @@ use treekeeper_model::{
     Failure, LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode_verbatim, encode,
     printable,
 };
+use treekeeper_plan::{self as plan, Change, DiffOptions, Plan, nested_cluster_markers};
 
 use crate::operation::types::denial;
 use crate::operation::{Edit, EditOptions, Scope};
-use crate::plan::{self, Change, DiffOptions, Plan, nested_cluster_markers};
 
 /// Returns the plan of an edit.
 pub fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failure> {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::{FailureKind, LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Change, Plan};
 
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::{End, Run};
-use crate::plan::acls::FoundAcl;
-use crate::plan::{Change, Plan};
 
 impl Deployment<'_> {
     /// Names the literal `ignore` entries that are missing: those below the znodes that a plan creates, and, if it

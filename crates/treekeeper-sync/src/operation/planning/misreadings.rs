@@ -9,12 +9,12 @@ use std::sync::Arc;
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Intent, Layout, Mount, Revision, ZnodePath};
+use treekeeper_plan::Plan;
 
 use crate::gate::Blocker;
 use crate::operation::ValidFiles;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::{End, Run};
-use crate::plan::Plan;
 
 /// The maximum number of findings that a plan lists as blockers, and as warnings.
 const SHOWN_MAX: usize = 20;

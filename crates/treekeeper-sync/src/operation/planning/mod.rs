@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::{Intent, LiveTree, ZnodePath};
+use treekeeper_plan::{self as plan, Plan, WireSizes};
 
 use self::configsets::SolrCheck;
 use self::deleted_acls::AclWrites;
@@ -38,7 +39,6 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::{EditOptions, Event, Mode, Outcome};
 use crate::gate::Blocker;
-use crate::plan::{self, Plan, WireSizes};
 
 pub use approval::approve;
 

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use treekeeper_formats::Format;
 use treekeeper_model::{LiveTree, ZnodePath};
-
-use crate::plan::{Change, Plan};
+use treekeeper_plan::{Change, Plan};
 
 /// Returns the znodes that get a final newline, which their old value lacks, or all of their siblings if they are new.
 pub(super) fn unexpected<'a>(plan: &'a Plan, live: &LiveTree) -> Vec<&'a ZnodePath> {

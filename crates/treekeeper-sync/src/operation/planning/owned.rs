@@ -2,11 +2,11 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
+use treekeeper_plan::{Plan, owned};
 
 use crate::operation::Mode;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::Run;
-use crate::plan::{Plan, owned};
 
 impl Deployment<'_> {
     /// Returns whether a new commit has files whose edits only the deployed commit can show.

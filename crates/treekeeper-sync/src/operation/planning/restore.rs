@@ -5,10 +5,10 @@ use std::iter;
 
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{Failure, LiveTree, SharedBytes, ZnodePath, json_object};
+use treekeeper_plan::{Change, Plan};
 
 use crate::operation::types::denial;
 use crate::operation::{Receipt, Restore, Scope};
-use crate::plan::{Change, Plan};
 
 /// Returns the saved znodes and their ancestors, parents first.
 fn with_ancestors(originals: &[OriginalZnode]) -> BTreeSet<ZnodePath> {

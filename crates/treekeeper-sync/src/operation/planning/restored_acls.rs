@@ -6,10 +6,10 @@ use std::sync::Arc;
 use treekeeper_model::acl::{ADMIN, Acl, CREATE, Identity, READ};
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{NAMED_MAX, SecretPaths, ZnodePath, listed, printable};
+use treekeeper_plan::acls::{AclChange, AclFault, AclPlan, DeferredAcl, FoundAcl, SetAcl};
+use treekeeper_plan::{Change, Plan};
 
 use crate::operation::{Operation, Receipt, Restore};
-use crate::plan::acls::{AclChange, AclFault, AclPlan, DeferredAcl, FoundAcl, SetAcl};
-use crate::plan::{Change, Plan};
 
 /// Returns the saved ACLs of the znodes that a restore puts back; `known` identities complete their masked digests.
 pub fn saved_acls(restore: &Restore, plan: &Plan, known: &[Identity]) -> BTreeMap<ZnodePath, Acl> {

@@ -4,6 +4,8 @@
 //! compared with the saved plan. Every difference is reported, and there is no replanning.
 
 use treekeeper_model::{LiveTree, printable};
+use treekeeper_plan::Plan;
+use treekeeper_plan::saved::{Remaining, SavedPlan};
 
 use crate::action::Reviewed;
 use crate::operation::evaluate::Deployment;
@@ -12,8 +14,6 @@ use crate::operation::read::Reading;
 use crate::operation::run::End;
 use crate::operation::types::stale::conflict_words;
 use crate::operation::{Outcome, Stale};
-use crate::plan::Plan;
-use crate::plan::saved::{Remaining, SavedPlan};
 
 /// Ends the operation unless one of these plans, and the cluster, are as the operator's preview showed them.
 pub fn check_reviewed(reading: &Reading<'_>, plans: [&Plan; 2], progress: &Progress<'_>) -> Result<(), End> {

@@ -7,10 +7,10 @@ use treekeeper_model::{
     DesiredTree, Failure, Intent, KeyMerge, NAMED_MAX, OnDrift, json_fault, json_object, listed,
     merged_bytes, printable,
 };
+use treekeeper_plan::{Change, DriftCheck, Plan};
 
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::plan::{Change, DriftCheck, Plan};
 
 impl Deployment<'_> {
     /// Narrows each conflict in a shared znode to the keys in which the commits differ.

@@ -6,11 +6,11 @@ use treekeeper_model::{
     DesiredTree, Intent, LiveTree, NAMED_REVIEW_MAX, NodeId, RootScope, Subtrees, ZnodePath, decode, listed,
     printable,
 };
+use treekeeper_plan::{Change, OrphanReason, Plan};
 
 use crate::gate;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::plan::{Change, OrphanReason, Plan};
 
 impl Deployment<'_> {
     /// Returns the trees that a rollback leaves; none for another sync.
@@ -89,7 +89,7 @@ impl Deployment<'_> {
                     .find(change.path())
                     .is_some_and(|id| self.is_added_by_undone(live, id))
         };
-        crate::plan::discount(
+        treekeeper_plan::discount(
             &mut plan.losses,
             plan.changes.iter().filter(is_undone),
             self.desired,

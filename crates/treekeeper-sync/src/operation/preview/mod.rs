@@ -3,14 +3,15 @@
 pub mod overtaken;
 mod server_check;
 
+use treekeeper_plan::saved::PlanBase;
+use treekeeper_plan::{self as plan, Origins};
+
 use super::evaluate::Subject;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::transactions::too_large_failure;
 use super::{Mode, Outcome, gates, planning};
-use crate::plan::saved::PlanBase;
-use crate::plan::{self, Origins};
 
 /// Computes the plan, and the number of transactions that it would take.
 pub async fn show(

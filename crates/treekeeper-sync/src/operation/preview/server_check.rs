@@ -9,6 +9,7 @@ use std::sync::Arc;
 use treekeeper_model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{DataVersion, Observed, ZnodePath, Zxid};
+use treekeeper_plan::{self as plan, Plan};
 
 use crate::operation::evaluate::Subject;
 use crate::operation::lock::Lock;
@@ -20,7 +21,6 @@ use crate::operation::transactions::Assembler;
 use crate::operation::{
     Absent, CheckOutcome, Commitment, Op, OpFault, Refusal, ServerCheckAnswer, Transaction,
 };
-use crate::plan::{self, Plan};
 
 /// Asks the server whether it would accept the plan.
 pub async fn check(

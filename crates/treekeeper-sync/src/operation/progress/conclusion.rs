@@ -5,13 +5,13 @@ use std::mem::take;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{Failure, FailureKind, Intent, TargetBranch, phrase};
+use treekeeper_plan::Plan;
 
 use super::Progress;
 use crate::operation::fetch::versions::Versions;
 use crate::operation::run::End;
 use crate::operation::types::denial;
 use crate::operation::{Backup, Denial, Goal, Mode, Outcome, Receipt};
-use crate::plan::Plan;
 use crate::solr::abridged;
 
 /// The change of the recorded branch that a sync makes.

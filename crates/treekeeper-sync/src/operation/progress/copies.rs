@@ -6,12 +6,12 @@ use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Intent, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+use treekeeper_plan::{self as plan, Change, DriftCheck, Plan};
 
 use super::Progress;
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Backup, Op, OpFault, Unsaved};
-use crate::plan::{self, Change, DriftCheck, Plan};
 
 /// The maximum size of a backup part; parts are smaller if batches are.
 const PART_BYTES_MAX: usize = 48_000;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
+use treekeeper_plan::{self as plan, BatchLimits, Change, Counts, Plan};
 
 use super::Progress;
 use crate::operation::{Commitment, Goal, Receipt};
-use crate::plan::{self, BatchLimits, Change, Counts, Plan};
 use crate::solr::{NeededReload, SchemaFinding};
 
 /// The applied transactions of the plans that were not completed.

@@ -9,6 +9,8 @@ pub mod store;
 
 use std::sync::Arc;
 
+use treekeeper_plan::{BatchLimits, Plan};
+
 use self::conclusion::BranchChange;
 use self::copies::BackingUp;
 use self::entry::EntryState;
@@ -16,7 +18,6 @@ use self::landed::Landed;
 use self::replans::Replans;
 use self::store::StoreChanges;
 use super::{Commitment, Operation, Timestamp};
-use crate::plan::{BatchLimits, Plan};
 
 /// The record of an operation's attempts.
 pub struct Progress<'a> {

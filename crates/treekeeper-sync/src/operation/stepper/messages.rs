@@ -9,6 +9,8 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{
     DesiredTree, Failure, LiveTree, Observed, Relation, Revision, SourceFile, TargetBranch, ZnodePath,
 };
+use treekeeper_plan::Plan;
+use treekeeper_plan::acls::FoundAcl;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_treefile::Diagnostic;
@@ -18,8 +20,6 @@ use crate::operation::{
     Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, KnownCommits, LockAnswer, Receipt,
     Scope, ServerCheckAnswer, Store, Survey,
 };
-use crate::plan::Plan;
-use crate::plan::acls::FoundAcl;
 
 /// A request that the shell performs for an operation.
 #[derive(Clone, Debug)]

@@ -16,6 +16,8 @@ use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Observed, Relation, Revision, SourceFile, ZnodePath};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{DiffCache, Plan};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::layer::{self, Rules};
 
@@ -25,8 +27,6 @@ use super::{
     Shell, Store, Survey, Timestamp, ValidFiles,
 };
 use crate::gate::Blocker;
-use crate::plan::acls::FoundAcl;
-use crate::plan::{DiffCache, Plan};
 use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 pub use messages::{Answer, Request};

@@ -75,7 +75,7 @@ fn protected_znodes_that_git_never_defined_are_spared() {
         world.play(|_, _| {});
         let sent = world.commitments.iter().map(|sent| sent.plan());
         let stays: Vec<_> = sent
-            .flat_map(|plan| crate::plan::spared_texts(&plan.spared))
+            .flat_map(|plan| treekeeper_plan::spared_texts(&plan.spared))
             .collect();
         format!("{}\n{}", stays.join("\n"), world.reported())
     };

@@ -1,10 +1,10 @@
 //! Applying saved plans: exactly the plan, or everything that has changed.
 
+use treekeeper_plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::lost::{barrier_answered, lost, rejected};
 use super::*;
-use crate::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 
 /// Returns the plan that the world makes now, as a file would bring it back.
 fn saved(world: &mut World) -> Arc<SavedPlan> {
@@ -39,7 +39,7 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
         secret_names: SecretNames::built_in(),
     };
     let mut text = String::new();
-    crate::plan::saved::write(&mut text, &receipt.plan.unwrap(), &saving).unwrap();
+    treekeeper_plan::saved::write(&mut text, &receipt.plan.unwrap(), &saving).unwrap();
     Arc::new(SavedPlan::read(&text).unwrap())
 }
 

@@ -9,10 +9,10 @@ use std::ops::Range;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_plan::Plan;
+use treekeeper_plan::acls::SetAcl;
 
 use crate::operation::Op;
-use crate::plan::Plan;
-use crate::plan::acls::SetAcl;
 
 /// The maximum number of calls in one group.
 pub const ACL_GROUP_MAX: usize = 256;

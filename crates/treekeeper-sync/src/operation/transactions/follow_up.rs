@@ -7,10 +7,10 @@ use treekeeper_model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
 use treekeeper_model::history::Kind;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
+use treekeeper_plan::{Change, Plan};
 
 use super::Assembler;
 use crate::operation::Op;
-use crate::plan::{Change, Plan};
 
 impl Assembler<'_> {
     /// Returns the write that records the steps which a plan owes. `place` tells two records of one plan apart.

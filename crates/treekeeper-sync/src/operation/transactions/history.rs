@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use treekeeper_model::cluster::{ClusterState, OWN_PATH};
 use treekeeper_model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
 use treekeeper_model::{DataVersion, Intent, utc};
+use treekeeper_plan::{Counts, SpareReason};
 
 use super::Assembler;
 use crate::gate::{Blame, HostConvergence};
 use crate::operation::progress::entry::{entry_path, next_number};
 use crate::operation::{Goal, Op};
-use crate::plan::{Counts, SpareReason};
 
 /// How many undeletable entries are skipped before deletion is no longer tried.
 const UNDELETABLE_MAX: usize = 2;

@@ -19,6 +19,7 @@ use treekeeper_model::cluster::{
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{DataVersion, Failure, Text, Value, ZnodePath};
+use treekeeper_plan::{self as plan, Plan};
 
 use self::acl_phase::{Steps, probe_ops};
 use super::evaluate::{Deployment, Subject};
@@ -29,7 +30,6 @@ use super::read::Reading;
 use super::types::commitment::fence;
 use super::{Commitment, Op, Operation, Timestamp, Transaction};
 use crate::gate::Policy;
-use crate::plan::{self, Plan};
 
 /// How many batches are in flight at once (docs/internals/protocol.md).
 const BATCHES_IN_FLIGHT_MAX: usize = 4;

@@ -8,12 +8,12 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Bump, Intent, NAMED_REVIEW_MAX, Revision, RootScope, utc};
+use treekeeper_plan::Plan;
 
 use crate::gate::HostConvergence;
 use crate::operation::Timestamp;
 use crate::operation::evaluate::Deployment;
 use crate::operation::fetch::versions::is_pinned_at;
-use crate::plan::Plan;
 
 impl Deployment<'_> {
     /// Returns the state that the last transaction of a sync writes.

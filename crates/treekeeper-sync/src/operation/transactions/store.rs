@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::Acl;
+use treekeeper_plan::{Plan, WireSizes};
 
 use super::acl_phase::Steps;
 use super::{Assembler, op_bytes};
@@ -13,7 +14,6 @@ use crate::operation::lock::Lock;
 use crate::operation::progress::Progress;
 use crate::operation::types::commitment::fence;
 use crate::operation::{ACL_GROUP_MAX, Commitment, Op, Transaction};
-use crate::plan::{Plan, WireSizes};
 
 /// Room for one deletion of a part in a transaction.
 const DELETION_BYTES: usize = 256;

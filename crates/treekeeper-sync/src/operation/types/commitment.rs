@@ -11,9 +11,9 @@ use std::sync::Arc;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::cluster::{ClusterState, STATE_PATH};
 use treekeeper_model::{DataVersion, ZnodePath};
+use treekeeper_plan::acls::SetAcl;
+use treekeeper_plan::{Change, Plan};
 
-use crate::plan::acls::SetAcl;
-use crate::plan::{Change, Plan};
 use crate::solr::Rewrite;
 
 /// A write or a check of one znode, with its full path.

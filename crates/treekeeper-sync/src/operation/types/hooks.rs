@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use treekeeper_model::ZnodePath;
 use treekeeper_model::protect::Glob;
+use treekeeper_plan::Plan;
 
 use crate::operation::Receipt;
-use crate::plan::Plan;
 
 /// A command of the machine configuration, and the globs of the znodes that trigger it.
 #[derive(Clone, Debug)]

@@ -6,8 +6,7 @@ use smart_default::SmartDefault;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::deleted_acls::AclStore;
-
-use crate::plan::acls::FoundAcl;
+use treekeeper_plan::acls::FoundAcl;
 
 /// The request for an [`AclLineage`].
 #[derive(Clone, Debug)]

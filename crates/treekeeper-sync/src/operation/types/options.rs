@@ -10,13 +10,13 @@ use treekeeper_model::cluster::Meaning;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, Reason, SharedBytes, ZnodePath};
+use treekeeper_plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::{Graft, Rules};
 
 use crate::action::Reviewed;
 use crate::gate::{Admission, HostRules, Policy};
 use crate::operation::{BackupRules, FollowUpRules, Hook};
-use crate::plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 
 /// The options of a sync.
 #[derive(Clone, Debug, Default)]

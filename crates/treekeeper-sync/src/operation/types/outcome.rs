@@ -14,13 +14,13 @@ use treekeeper_model::{
     AllowKind, Allowed, ClusterVersion, Failure, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
     printable,
 };
+use treekeeper_plan::saved::PlanBase;
+use treekeeper_plan::{Batch, LastWrite, Origins, Plan};
 use treekeeper_treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
 use crate::gate::Blocker;
 use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
-use crate::plan::saved::PlanBase;
-use crate::plan::{Batch, LastWrite, Origins, Plan};
 use crate::solr::{NeededReload, SchemaFinding};
 
 /// The time after which a running fetch is reported, since its timeout can take minutes.
@@ -101,7 +101,7 @@ impl fmt::Display for Event {
             Event::FetchOverdue => formatter.write_str("Still fetching from git"),
             Event::AllStop => formatter.write_str("ALL STOP, cluster version is None"),
             Event::Planned(plan, batches) => {
-                formatter.write_str(&crate::plan::display::summary(plan, batches))
+                formatter.write_str(&treekeeper_plan::display::summary(plan, batches))
             }
         }
     }
@@ -243,7 +243,7 @@ pub struct Receipt {
     /// The sentences about changed files that have no effect; each is also a warning or a note.
     pub without_effect: Vec<String>,
     /// The znodes that a comparison's plan leaves to applications.
-    pub owned: crate::plan::owned::OwnedDifferences,
+    pub owned: treekeeper_plan::owned::OwnedDifferences,
     /// The reloads that Solr needs for the plan.
     pub reloads: Vec<NeededReload>,
     /// The changes of Solr's configsets that can do harm; each is also a blocker or a warning.

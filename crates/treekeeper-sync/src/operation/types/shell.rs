@@ -7,6 +7,8 @@ use futures_util::future::LocalBoxFuture;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath};
+use treekeeper_plan::acls::FoundAcl;
+use treekeeper_plan::{Plan, TreeDigest};
 use treekeeper_sources::layer::Rules;
 
 use crate::gate::Blocker;
@@ -14,8 +16,6 @@ use crate::operation::{
     AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Fetched,
     KnownCommits, LineageQuery, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
 };
-use crate::plan::acls::FoundAcl;
-use crate::plan::{Plan, TreeDigest};
 use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 /// The input and output of an operation. It makes no decisions: it performs a request or reports its failure.

@@ -3,9 +3,9 @@
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Inspect, Remedy};
+use treekeeper_plan::saved::StaleItem;
 
 use crate::operation::OpFault;
-use crate::plan::saved::StaleItem;
 
 /// The refusal of an action that was submitted from a form.
 pub const PREVIEW_OUTDATED: &str = "the cluster changed after the preview, so nothing was changed";

@@ -22,9 +22,9 @@ use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
 use treekeeper_model::{Problem, SecretPaths, ZnodePath, counted};
+use treekeeper_plan::Change;
 use treekeeper_secrets::SecretNames;
 use treekeeper_sync::operation::{OVERTAKEN, Outcome};
-use treekeeper_sync::plan::Change;
 use treekeeper_sync::remedies::Command;
 use treekeeper_treefile::Diagnostic;
 

@@ -13,8 +13,8 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::{Problem, phrase};
+use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_sync::action::Overrides;
-use treekeeper_sync::snapshot::Snapshot;
 
 use crate::cli::client::{call, show_with};
 use crate::cli::flags::OnDriftArgs;

@@ -2,7 +2,7 @@
 
 use treekeeper_model::cluster::{HostsNode, StateNode};
 use treekeeper_model::{DataVersion, Observed, Text};
-use treekeeper_sync::plan::Counts;
+use treekeeper_plan::Counts;
 
 use super::*;
 use crate::observation::ReadingWithRecords;

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 
 use treekeeper_model::counted;
-use treekeeper_sync::plan::display::without_middle;
+use treekeeper_plan::display::without_middle;
 
 use super::inline::longest_run;
 

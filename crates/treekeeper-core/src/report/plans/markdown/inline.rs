@@ -4,7 +4,7 @@
 //! into a code span, where no HTML, mention or link is interpreted.
 
 use treekeeper_model::{Phrase, SpanKind, abridged, printable};
-use treekeeper_sync::plan::display::escaped;
+use treekeeper_plan::display::escaped;
 
 /// The characters that are kept of each end of a name: a path or a key can be as long as a file.
 const NAME_END_MAX: usize = 60;

@@ -14,10 +14,10 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::subjects::named_commit;
 use treekeeper_model::{Allowed, Failure, NAMED_BRIEF_MAX, Phrase, counted};
+use treekeeper_plan::display::{summary, write_plan};
+use treekeeper_plan::{DisplayOptions, Plan};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal};
-use treekeeper_sync::plan::display::{summary, write_plan};
-use treekeeper_sync::plan::{DisplayOptions, Plan};
 use treekeeper_sync::remedies::{Command, REST_SHOWN_BY, orphans_go_by, sentences};
 use treekeeper_treefile::Diagnostic;
 

@@ -1,6 +1,7 @@
 //! The attributes that Solr refuses on a field or a field type, as in its `FieldProperties` and `FieldType.setArgs`.
 
-use crate::plan::similarity;
+use treekeeper_plan::similarity;
+
 use crate::solr::schema::field::Family;
 use crate::solr::xml::Element;
 

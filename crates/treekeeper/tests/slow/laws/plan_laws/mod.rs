@@ -14,11 +14,11 @@ mod world;
 use std::sync::Arc;
 
 use treekeeper_model::Bump;
+use treekeeper_plan::display::write_plan;
+use treekeeper_plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
+use treekeeper_plan::{DisplayOptions, Plan};
 use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
-use treekeeper_sync::plan::display::write_plan;
-use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
-use treekeeper_sync::plan::{DisplayOptions, Plan};
 use treekeeper_testkit::random::Random;
 use world::{Case, Cluster};
 
@@ -58,7 +58,7 @@ fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
         key: HashKey::new([3; 16]),
         secret_names: SecretNames::built_in(),
     };
-    treekeeper_sync::plan::saved::write(&mut text, receipt.plan.as_ref().unwrap(), &saving).unwrap();
+    treekeeper_plan::saved::write(&mut text, receipt.plan.as_ref().unwrap(), &saving).unwrap();
     SavedPlan::read(&text).unwrap()
 }
 

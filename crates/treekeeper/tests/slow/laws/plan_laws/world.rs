@@ -14,13 +14,13 @@ use treekeeper_app::git::ReadLimits;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Intent, OnDrift, Overlay, Ownership};
+use treekeeper_plan::saved::SavedPlan;
+use treekeeper_plan::{BatchLimits, DeleteBudget};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{HostRules, Policy};
 use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, Mode, Operation, Receipt, SyncOptions};
-use treekeeper_sync::plan::saved::SavedPlan;
-use treekeeper_sync::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
 use treekeeper_zookeeper::{Acl, Error, ErrorCode, Permissions, Stat};
 

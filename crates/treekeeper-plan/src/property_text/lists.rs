@@ -9,8 +9,8 @@ use similar::DiffOp;
 use treekeeper_model::Value;
 
 use super::PAIR_MAX;
-use crate::plan::alignment::align;
-use crate::plan::secrets::value_bytes;
+use crate::alignment::align;
+use crate::secrets::value_bytes;
 
 /// Lists that differ in more items than this are compared index by index, which needs no search.
 const ALIGNED_MAX: usize = 10_000;
@@ -190,7 +190,7 @@ fn likeness(old: &Value, new: &Value) -> usize {
         }
         // Short texts can be compared by the reader.
         (Value::String(old), Value::String(new)) if old.as_bytes().len() > PAIR_MAX => {
-            let common = crate::plan::line_diff::common_bytes(old.as_bytes(), new.as_bytes());
+            let common = crate::line_diff::common_bytes(old.as_bytes(), new.as_bytes());
             usize::from(common * 2 > old.as_bytes().len().max(new.as_bytes().len()))
         }
         _ => 0,

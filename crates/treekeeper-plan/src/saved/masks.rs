@@ -4,9 +4,9 @@ use serde_json::{Value as Json, json};
 use treekeeper_model::{Text, Value, decode};
 use treekeeper_secrets::{HashKey, MASK, SecretNames};
 
-use crate::plan::Secrets;
-use crate::plan::json::write_value;
-use crate::plan::secrets::{DIGITS, value_bytes};
+use crate::Secrets;
+use crate::json::write_value;
+use crate::secrets::{DIGITS, value_bytes};
 
 /// The maximum number of end positions tried for one mask, since each costs a hash.
 const ENDS_MAX: usize = 256;

@@ -9,7 +9,7 @@ use treekeeper_secrets::SecretNames;
 
 use super::write::{saved_acls, write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
-use crate::plan::{Change, Plan, Secrets};
+use crate::{Change, Plan, Secrets};
 
 /// A precondition of a saved plan that no longer holds; safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use treekeeper_model::{DesiredTree, NAMED_MAX, Plaintext, SecretPaths, ZnodePath
 use treekeeper_secrets::{Neighbors, SecretNames, has_secrets};
 
 use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
-use crate::plan::{Change, DriftFingerprint, Plan};
+use crate::{Change, DriftFingerprint, Plan};
 
 /// The ACL differences that a plan applies, besides those of the znodes whose data it changes.
 #[derive(Clone, Copy)]

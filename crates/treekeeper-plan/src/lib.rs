@@ -1,7 +1,10 @@
 //! Plans: the difference between the desired and the live tree, as changes in the order in which they are applied.
 //!
-//! Planning cannot fail. The reasons not to apply a plan are data in the plan, which the gates check. This module does
-//! no IO and never waits.
+//! Planning cannot fail. The reasons not to apply a plan are data in the plan, which the gates check. This crate is
+//! pure, and knows nothing of files, git, gates or ZooKeeper's messages.
+//!
+//! Start with [`diff()`], which returns a [`Plan`] of [`Change`]s. [`batches`] splits it into transactions, and
+//! [`display`] and [`json`] render it. [`saved`] has the format of a saved plan, and [`snapshot`] that of a live tree.
 
 pub mod acls;
 mod added;
@@ -29,6 +32,7 @@ mod removals;
 pub mod saved;
 mod secrets;
 mod sides;
+pub mod snapshot;
 mod spared;
 mod spelling;
 #[cfg(test)]

@@ -12,7 +12,7 @@ use treekeeper_model::{ZnodePath, json_object};
 
 use super::judge::AclVerdict;
 use super::{AclCheck, AclFault, AclPlan, AclSelection, FoundAcl, LiveAcl};
-use crate::plan::Change;
+use crate::Change;
 
 /// The source of a new znode's ACL.
 enum Source {

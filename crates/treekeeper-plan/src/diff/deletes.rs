@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use treekeeper_model::{NodeId, Subtrees, ZnodePath};
 
 use super::{Differ, spell};
-use crate::plan::{Change, Orphan, OrphanReason, SpareReason, Spared};
+use crate::{Change, Orphan, OrphanReason, SpareReason, Spared};
 
 impl Differ<'_> {
     /// Deletes a live subtree except for the znodes that must be spared, and records those.

@@ -11,7 +11,7 @@ use treekeeper_model::{DesiredTree, ZnodePath, decode};
 
 use super::Plan;
 use super::property::removed;
-use crate::plan::Change;
+use crate::Change;
 
 /// The number of losses per top-level znode that is allowed at any percentage: small trees change as a whole.
 pub const ROOT_LOSSES_FREE: usize = 20;

@@ -5,7 +5,7 @@ use treekeeper_model::{Bump, Observed, Overlay, Revision};
 use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::*;
-use crate::plan::saved::{
+use crate::saved::{
     PlanBase, Remaining, SavedFault, SavedOptions, SavedPlan, SavedPlanMetadata, sealed, write,
 };
 

@@ -3,9 +3,9 @@
 use treekeeper_model::{DesiredTree, NodeId};
 
 use super::{DiffOptions, DiffStep, Differ, Trim};
-use crate::plan::Spared;
-use crate::plan::memory::{DiffCache, EqualSubtree};
-use crate::plan::reach::ManagedAs;
+use crate::Spared;
+use crate::memory::{DiffCache, EqualSubtree};
+use crate::reach::ManagedAs;
 
 /// Smaller subtrees are compared as fast as they are looked up.
 const REMEMBERED_ZNODES_MIN: usize = 2;

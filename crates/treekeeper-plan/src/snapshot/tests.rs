@@ -11,7 +11,7 @@ use treekeeper_model::{
 use treekeeper_secrets::{HashKey, Redaction};
 
 use super::Snapshot;
-use crate::plan::{Change, DiffOptions, diff};
+use crate::{Change, DiffOptions, diff};
 
 const CANARY: &str = "canary-7f3a";
 

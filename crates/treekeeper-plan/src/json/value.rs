@@ -6,7 +6,7 @@ use std::fmt::{self, Write};
 
 use treekeeper_model::{Text, Value, ZnodePath, decode};
 
-use crate::plan::Secrets;
+use crate::Secrets;
 
 /// Writes the properties of one znode as an object of values.
 pub fn write_data(out: &mut impl Write, path: &ZnodePath, data: &[u8], secrets: Secrets<'_>) -> fmt::Result {
@@ -15,7 +15,7 @@ pub fn write_data(out: &mut impl Write, path: &ZnodePath, data: &[u8], secrets: 
 }
 
 /// Writes a value, with nested secrets masked.
-pub(in crate::plan) fn write_value(out: &mut impl Write, value: &Value, secrets: Secrets<'_>) -> fmt::Result {
+pub(crate) fn write_value(out: &mut impl Write, value: &Value, secrets: Secrets<'_>) -> fmt::Result {
     match value {
         Value::Null => out.write_str("null"),
         Value::Bool(value) => write!(out, "{value}"),
@@ -72,12 +72,12 @@ fn write_bytes(out: &mut impl Write, bytes: &[u8], secrets: Secrets<'_>) -> fmt:
 }
 
 /// Writes text; lone surrogates, which strict readers refuse, become U+FFFD.
-pub(in crate::plan) fn text(out: &mut impl Write, text: &Text) -> fmt::Result {
+pub(crate) fn text(out: &mut impl Write, text: &Text) -> fmt::Result {
     string(out, &text.to_str_lossy())
 }
 
 /// Writes a JSON string of plain ASCII.
-pub(in crate::plan) fn string(out: &mut impl Write, text: &str) -> fmt::Result {
+pub(crate) fn string(out: &mut impl Write, text: &str) -> fmt::Result {
     out.write_str("\"")?;
     escaped(out, text)?;
     out.write_str("\"")

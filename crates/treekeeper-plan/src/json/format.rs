@@ -25,7 +25,7 @@ pub(super) fn write_lines(out: &mut impl fmt::Write, plan: &impl Serialize) -> f
 }
 
 /// Writes one item of a list, on one line.
-pub(in crate::plan) fn write_item(out: &mut impl fmt::Write, item: &impl Serialize) -> fmt::Result {
+pub(crate) fn write_item(out: &mut impl fmt::Write, item: &impl Serialize) -> fmt::Result {
     write_at_depth(out, item, 2)
 }
 

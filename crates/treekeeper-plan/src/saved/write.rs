@@ -8,9 +8,9 @@ use treekeeper_model::{Revision, Text, Value, ZnodePath, Zxid, decode};
 use treekeeper_secrets::{HashKey, SecretNames, first_release};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
-use crate::plan::json::{orphan, spared, string, text, write_item, write_value};
-use crate::plan::secrets::value_bytes;
-use crate::plan::{Change, Plan, Secrets};
+use crate::json::{orphan, spared, string, text, write_item, write_value};
+use crate::secrets::value_bytes;
+use crate::{Change, Plan, Secrets};
 
 /// The metadata of a saved plan.
 #[derive(Clone, Debug)]

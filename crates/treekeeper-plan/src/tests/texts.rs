@@ -3,7 +3,7 @@
 use treekeeper_secrets::SecretNames;
 
 use super::*;
-use crate::plan::display::write_plan;
+use crate::display::write_plan;
 
 fn text_with(plan: &Plan, options: &DisplayOptions<'_>) -> String {
     let batches = batches(plan, &BatchLimits::default()).unwrap();

@@ -3,7 +3,7 @@
 use treekeeper_model::{KEEP_FILE, NodeId, Share, ZnodePath};
 
 use super::{Differ, spell};
-use crate::plan::SpareReason;
+use crate::SpareReason;
 
 /// The owner of a protected znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

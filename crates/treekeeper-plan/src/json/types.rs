@@ -144,7 +144,7 @@ pub(super) struct PropertyChange {
 }
 
 #[derive(Serialize, JsonSchema)]
-pub(in crate::plan) struct Spared<'a> {
+pub(crate) struct Spared<'a> {
     pub path: &'a str,
     #[schemars(extend("enum" = ["ephemeral", "holds-ephemeral", "holds-role-locks", "protected", "holds-protected", "holds-owned"]))]
     pub reason: &'static str,
@@ -154,7 +154,7 @@ pub(in crate::plan) struct Spared<'a> {
 }
 
 #[derive(Serialize, JsonSchema)]
-pub(in crate::plan) struct Orphan<'a> {
+pub(crate) struct Orphan<'a> {
     pub path: &'a str,
     pub znodes: usize,
     /// Why the orphan stays even when pruning is requested.

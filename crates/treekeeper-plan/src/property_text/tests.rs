@@ -13,10 +13,10 @@ fn change(old: &str, new: &str) -> String {
         secrets: Secrets::Hashed(SecretNames::built_in(), &key),
         width: Some(60),
     };
-    let found = crate::plan::property_changes(old.as_bytes(), new.as_bytes());
+    let found = crate::property_changes(old.as_bytes(), new.as_bytes());
     let mut out = String::new();
     for change in found.changes {
-        let crate::plan::PropertyChange::Change(key, old, new) = change else {
+        let crate::PropertyChange::Change(key, old, new) = change else {
             unreachable!("both have the key");
         };
         for line in view.change(&key, &old, &new) {
@@ -86,7 +86,7 @@ fn value_is_masked_when_an_adjacent_name_marks_it_as_secret() {
     ");
     // One znode's properties are as one object.
     let shown = |from: &str, to: &str| {
-        let found = crate::plan::property_changes(from.as_bytes(), to.as_bytes());
+        let found = crate::property_changes(from.as_bytes(), to.as_bytes());
         Secrets::Masked(SecretNames::built_in())
             .among(&[&found.naming])
             .mask(&Text::from("value"), &Value::String(Text::from("x")))

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use treekeeper_model::{DesiredTree, NodeId, RootScope};
 
 use super::{Differ, Trim};
-use crate::plan::reach::ManagedAs;
+use crate::reach::ManagedAs;
 
 /// The mount points of a desired tree.
 pub(super) struct Mounts {

@@ -3,7 +3,7 @@
 use treekeeper_model::{NodeId, ZnodePath, decode};
 
 use super::{DiffStep, Differ};
-use crate::plan::{Loss, ROOT_LOSSES_FREE};
+use crate::{Loss, ROOT_LOSSES_FREE};
 
 impl Differ<'_> {
     /// Walks one subtree of the base and records the losses of its top-level znode.

@@ -4,8 +4,8 @@ use treekeeper_model::{Text, Value};
 use treekeeper_secrets::is_redacted;
 
 use super::{LINES_MAX, PropertyLine, PropertyView, excerpt};
-use crate::plan::line_diff::{DiffLine, Equality, MaskedText, Sign, has_changed_blanks, line_diff};
-use crate::plan::spelling::escaped;
+use crate::line_diff::{DiffLine, Equality, MaskedText, Sign, has_changed_blanks, line_diff};
+use crate::spelling::escaped;
 
 /// The number of context lines around a changed line.
 const CONTEXT: usize = 3;

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use treekeeper_core::controller::Runtime;
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_solr::{Configsets, Nodes, Response, SolrCloud, SolrMessage, Unanswered};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::solr::{Configsets, Nodes, Response, SolrCloud, SolrMessage, Unanswered};
 
 use crate::planted::{Harm, SOLR_CORES, SOLR_FILE};
 use crate::process::Clock;
@@ -242,8 +242,8 @@ impl Configsets for Solr {
         Some(SolrCloud::of(&SolrCloud::root_of(configset), &self.znodes()))
     }
 
-    async fn files(&self, configset: &ZnodePath) -> Option<treekeeper_sync::solr::FileSet> {
-        Some(treekeeper_sync::solr::FileSet::of_live(&self.znodes(), configset))
+    async fn files(&self, configset: &ZnodePath) -> Option<treekeeper_solr::FileSet> {
+        Some(treekeeper_solr::FileSet::of_live(&self.znodes(), configset))
     }
 
     /// The model's errors quote no file.

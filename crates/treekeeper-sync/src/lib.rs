@@ -12,4 +12,3 @@ pub mod intervention;
 pub mod operation;
 pub mod reconciler;
 pub mod remedies;
-pub mod solr;

@@ -16,7 +16,7 @@ use treekeeper_core::adoption::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, SharedBytes, ZnodePath, printable};
-use treekeeper_sync::solr::layout::CONFIG_FILE;
+use treekeeper_solr::layout::CONFIG_FILE;
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;

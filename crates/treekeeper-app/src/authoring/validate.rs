@@ -9,11 +9,11 @@ use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
 use treekeeper_secrets::SecretNames;
+use treekeeper_solr as solr;
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::layer::{
     self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
 };
-use treekeeper_sync::solr;
 use treekeeper_treefile::{self as treefile, Diagnostic, Label, directory_of};
 
 use super::schemas;

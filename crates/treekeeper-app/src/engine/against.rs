@@ -12,6 +12,7 @@ use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePat
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_plan::{Change, Plan};
+use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
@@ -19,7 +20,6 @@ use treekeeper_sync::operation::{
     Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer, Shell,
     Store, Survey, Timestamp,
 };
-use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::annotate::annotate;
 use super::{Job, RepositorySource, no_repository};

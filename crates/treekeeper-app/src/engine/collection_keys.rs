@@ -7,7 +7,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, SourceFile};
-use treekeeper_sync::solr::DeclaredCollection;
+use treekeeper_solr::DeclaredCollection;
 use treekeeper_treefile::{Diagnostic, Label};
 
 /// The declared collections by name, each with its place.

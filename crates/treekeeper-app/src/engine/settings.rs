@@ -16,9 +16,9 @@ use treekeeper_model::{
     Allowance, Failure, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share,
     SourceFile, phrase, printable, quoted,
 };
+use treekeeper_solr::DeclaredCollection;
 use treekeeper_sources::layer::validation::Rule;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
-use treekeeper_sync::solr::DeclaredCollection;
 use treekeeper_treefile::Diagnostic;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};

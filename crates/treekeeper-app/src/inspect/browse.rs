@@ -8,8 +8,8 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
 use treekeeper_plan::text_view::NumberedLine;
 use treekeeper_secrets::Neighbors;
+use treekeeper_solr::SolrCloud;
 use treekeeper_sync::operation::{Depth, Scope};
-use treekeeper_sync::solr::SolrCloud;
 
 use super::shown_data::Masks;
 use super::trees::TreeReader;

@@ -8,9 +8,9 @@ use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionSta
 use treekeeper_core::status::ReindexReport;
 use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{Problem, ZnodePath, printable};
+use treekeeper_solr::{DeclaredCollection, SolrCloud};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, KnownCommits};
-use treekeeper_sync::solr::{DeclaredCollection, SolrCloud};
 
 use super::browse;
 use crate::repository::Repository;

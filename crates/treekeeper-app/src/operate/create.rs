@@ -8,8 +8,8 @@ use treekeeper_core::report::conclusion::{ActionState, Conclusion};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
 use treekeeper_secrets::SecretNames;
+use treekeeper_solr::{self as solr, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 use treekeeper_sync::operation::Depth;
-use treekeeper_sync::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 
 use super::audit;
 use crate::inspect::inventory::Inventory;

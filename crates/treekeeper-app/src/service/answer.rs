@@ -24,8 +24,8 @@ use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Problem, ZnodePath, printable_json};
 use treekeeper_plan::Style;
+use treekeeper_solr::SolrCloud;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::solr::SolrCloud;
 
 use crate::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use crate::inspect::places::SourceLines;

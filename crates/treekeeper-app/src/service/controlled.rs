@@ -17,11 +17,11 @@ use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{Failure, GitFailure, OnDrift, Ownership, Problem, Revision, ZnodePath, json_object};
+use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Depth, Event, Mode, Outcome, Receipt, Restore, Timestamp};
-use treekeeper_sync::solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms};
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::deploy::follow_up::{Steps, run_optional};

@@ -12,8 +12,8 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};
 use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_solr as solr;
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
-use treekeeper_sync::solr;
 
 use super::ClusterService;
 use super::answer::Answer;

@@ -9,7 +9,7 @@ use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use treekeeper_core::controller::Runtime;
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
-use treekeeper_sync::solr::{self, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
+use treekeeper_solr::{self as solr, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
 
 use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use crate::runtime::Tokio;

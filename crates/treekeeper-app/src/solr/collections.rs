@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use futures_util::future::{join, try_join3};
 use treekeeper_model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_solr::layout::CONFIG_FILE;
+use treekeeper_solr::{Reads, SolrCloud, Znodes};
 use treekeeper_sync::exchange::ReadMethod;
 use treekeeper_sync::operation::Scope;
-use treekeeper_sync::solr::layout::CONFIG_FILE;
-use treekeeper_sync::solr::{Reads, SolrCloud, Znodes};
 
 use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 

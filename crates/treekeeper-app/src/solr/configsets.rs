@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_secrets::{MASK, SecretNames, is_secret_place, secrets_in};
+use treekeeper_solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 
 use super::collections::{read_collection, read_collections};
 use crate::plaintext;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use treekeeper_core::report::findings::Finding;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 
 use super::client::Solr;
 use crate::http::Address;

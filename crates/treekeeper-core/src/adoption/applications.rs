@@ -8,7 +8,7 @@ use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::protect::name_matches;
 use treekeeper_model::{LiveTree, NodeId, OwnedKeys, ZnodePath, dubbo};
-use treekeeper_sync::solr::layout;
+use treekeeper_solr::layout;
 
 use super::Skipped;
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::printable_json;
-use treekeeper_sync::solr::SCHEMA_FILES;
-use treekeeper_sync::solr::layout::{CONF, CONFIG_FILE};
+use treekeeper_solr::SCHEMA_FILES;
+use treekeeper_solr::layout::{CONF, CONFIG_FILE};
 
 /// The most neighbors of configsets that a shared mount lists in `ignore`.
 const IGNORED_MAX: usize = 8;

@@ -10,8 +10,8 @@ use treekeeper_model::{
     json_layout, printable, spring, survives_as_properties,
 };
 use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
+use treekeeper_solr::layout;
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
-use treekeeper_sync::solr::layout;
 use treekeeper_treefile::{PrintOptions, export, is_zc_zk_tree};
 
 use super::applications::is_traefik;

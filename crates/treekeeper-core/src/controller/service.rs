@@ -10,11 +10,11 @@ use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 use treekeeper_model::{Failure, GitFailure, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
+use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
 use treekeeper_sync::intervention;
 use treekeeper_sync::operation::{Event, Receipt, Restore, Timestamp};
-use treekeeper_sync::solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
 
 use super::connection::Connection;
 use super::last_state::LastState;

@@ -131,7 +131,7 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
         }
         if sample.text.starts_with("[[collection]]") {
             let entry = serde_json::json!({ "name": "a", "configset": sample.text.split('"').nth(3) });
-            let declared: treekeeper_sync::solr::DeclaredCollection = serde_json::from_value(entry).unwrap();
+            let declared: treekeeper_solr::DeclaredCollection = serde_json::from_value(entry).unwrap();
             collection = Some((
                 declared,
                 Label {
@@ -171,7 +171,7 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
                 read: &mut |_| None,
             };
             let mut findings = checks.content_warnings(&desired, SecretNames::built_in());
-            for fault in treekeeper_sync::solr::contradictions(&desired) {
+            for fault in treekeeper_solr::contradictions(&desired) {
                 findings.push(Finding::of_fault(&fault, SecretNames::built_in()));
             }
             found.extend(files.diagnostics(findings));
@@ -312,21 +312,21 @@ fn example(name: &str) -> String {
 
 fn solr_blockers() -> [Blocker; 3] {
     [
-        Blocker::ConfigsetInUse(treekeeper_sync::solr::BrokenConfigset {
+        Blocker::ConfigsetInUse(treekeeper_solr::BrokenConfigset {
             configset: ZnodePath::fixed("/configs/shop"),
-            loses: treekeeper_sync::solr::EssentialFile::Config,
-            users: treekeeper_sync::solr::ConfigsetUsers {
+            loses: treekeeper_solr::EssentialFile::Config,
+            users: treekeeper_solr::ConfigsetUsers {
                 own_files: Default::default(),
                 collections: vec!["products".to_owned()],
                 unknown: Vec::new(),
             },
         }),
         Blocker::TooLargeForSolr(String::new()),
-        Blocker::BreaksIndex(treekeeper_sync::solr::SchemaFinding {
+        Blocker::BreaksIndex(treekeeper_solr::SchemaFinding {
             harm: Default::default(),
             unused_allowances: Vec::new(),
             configset: "/configs/shop".to_owned(),
-            kind: treekeeper_sync::solr::FindingKind::Index,
+            kind: treekeeper_solr::FindingKind::Index,
             fields: Vec::new(),
             change: String::new(),
             collections: Vec::new(),

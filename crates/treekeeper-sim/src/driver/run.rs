@@ -13,6 +13,7 @@ use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{Failure, LiveNode, Revision, Tree, ZnodePath};
+use treekeeper_solr::{Znodes, baseline, read_indexes};
 use treekeeper_sync::exchange::{
     Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
     ServerCheck, WriteOnce,
@@ -23,7 +24,6 @@ use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Event, LockAnswer, Operation, Outcome, Receipt, Scope, Store, Survey,
     Timestamp,
 };
-use treekeeper_sync::solr::{Znodes, baseline, read_indexes};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;

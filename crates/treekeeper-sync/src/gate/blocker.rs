@@ -11,10 +11,10 @@ use treekeeper_model::{
 };
 use treekeeper_plan::acls::AclFault;
 use treekeeper_plan::{NestedCluster, OverBudget, TakeoverLosses};
+use treekeeper_solr::{BrokenConfigset, SchemaFinding};
 
 use super::hosts::missing;
 use super::{Absence, Conflicts, Withheld};
-use crate::solr::{BrokenConfigset, SchemaFinding};
 
 /// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

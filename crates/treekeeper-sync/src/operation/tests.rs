@@ -162,7 +162,7 @@ impl World {
                 _ => self.files_of(&self.files),
             },
             Request::AcquireLock(..) => Answer::Lock(self.lock.clone()),
-            Request::ReadCollections(_) => Answer::Collections(Box::new(crate::solr::Znodes {
+            Request::ReadCollections(_) => Answer::Collections(Box::new(treekeeper_solr::Znodes {
                 tree: self.live.clone(),
                 with_deletions: Default::default(),
             })),

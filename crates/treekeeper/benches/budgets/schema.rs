@@ -1,7 +1,7 @@
 //! The growth of the comparison of two Solr schemas, from their bytes to the findings.
 
 use treekeeper_model::{SecretPaths, ZnodePath};
-use treekeeper_sync::solr::{FileSet, SchemaCheck};
+use treekeeper_solr::{FileSet, SchemaCheck};
 
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};

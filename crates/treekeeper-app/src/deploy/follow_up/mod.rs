@@ -6,8 +6,8 @@ use treekeeper_core::controller::Round;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, Owed};
 use treekeeper_model::skipped::SkippedReplicas;
+use treekeeper_solr::{self as solr, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::solr::{self, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 
 use super::syncer::Syncer;
 use crate::engine::Updates;

@@ -13,13 +13,13 @@ use treekeeper_model::{
 };
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{Plan, TreeDigest};
+use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
     Evaluation, Event, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending, Scope,
     ServerCheckAnswer, Shell, Store, Survey, Timestamp,
 };
-use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::Driver;
 use crate::engine::approve::approve;

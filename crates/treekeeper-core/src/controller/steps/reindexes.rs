@@ -3,8 +3,8 @@
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
 use treekeeper_model::{Problem, printable};
+use treekeeper_solr::{DueReindex, ReindexTerms};
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::solr::{DueReindex, ReindexTerms};
 
 use super::{Steps, obstacle};
 use crate::controller::connection::ClusterClient;

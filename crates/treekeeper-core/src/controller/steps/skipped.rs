@@ -3,8 +3,8 @@
 use treekeeper_model::Problem;
 use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::skipped::{CatchUpFailure, SkippedReplicas};
+use treekeeper_solr::CatchUp;
 use treekeeper_sync::operation::{Depth, Receipt};
-use treekeeper_sync::solr::CatchUp;
 
 use super::{Steps, is_backing_off, obstacle};
 use crate::controller::connection::ClusterClient;

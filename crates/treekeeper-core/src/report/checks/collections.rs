@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::reindex::DocumentCount;
 use treekeeper_model::{printable, thousands};
-use treekeeper_sync::solr::{Collection, DeclaredCollection};
+use treekeeper_solr::{Collection, DeclaredCollection};
 
 use crate::report::output::table::table;
 use crate::status::ReindexReport;

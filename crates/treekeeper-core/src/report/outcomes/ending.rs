@@ -17,8 +17,8 @@ use crate::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
 use crate::report::base::BaseReport;
 
 pub use crate::report::cluster::backup::backup;
+use treekeeper_solr::{NeededReload, SchemaFinding};
 use treekeeper_sync::remedies::{Command, sentence};
-use treekeeper_sync::solr::{NeededReload, SchemaFinding};
 
 use crate::outcome::OutcomeWord;
 use crate::outcome::exit::Exit;

@@ -1,8 +1,8 @@
 //! The messages of plans and syncs about reloads and `[[after_sync]]` commands.
 
 use treekeeper_model::printable;
+use treekeeper_solr::{NeededReload, named};
 use treekeeper_sync::operation::{FollowUpEnd, Receipt};
-use treekeeper_sync::solr::{NeededReload, named};
 
 use crate::outcome::exit::follow_up_failure;
 use crate::report::line::{Line, Word};

@@ -60,8 +60,7 @@ pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
 pub fn followed_up(receipt: &Receipt) -> Vec<Line> {
     let reloaded = &receipt.follow_up.reloaded;
     let mut lines = Vec::from_iter(
-        (!reloaded.is_empty())
-            .then(|| Line::Text(format!("Reloaded {}.", treekeeper_sync::solr::named(reloaded)))),
+        (!reloaded.is_empty()).then(|| Line::Text(format!("Reloaded {}.", treekeeper_solr::named(reloaded)))),
     );
     if let Some(rollback) = &receipt.follow_up.rollback {
         lines.extend(self::lines(rollback, "Rolled back"));

@@ -19,12 +19,12 @@ use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{DesiredTree, Failure, GitFailure, Intent, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
+use treekeeper_solr as solr;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Edit, Event, Mode, Outcome, Receipt, Restore, Timestamp};
 use treekeeper_sync::remedies;
-use treekeeper_sync::solr;
 
 use super::super::operator::act;
 use super::super::treekeeper::{Again, Ask, access, begin_edit, drive, sync};

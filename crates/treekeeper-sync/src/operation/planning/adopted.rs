@@ -11,12 +11,12 @@ use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{DesiredTree, LiveTree, NodeId, ZnodePath};
 use treekeeper_plan::{Change, Plan};
+use treekeeper_solr::layout::CONFIG_FILE;
 
 use super::restore;
 use super::undone::has_data_of;
 use crate::operation::Restore;
 use crate::operation::evaluate::Deployment;
-use crate::solr::layout::CONFIG_FILE;
 
 impl Deployment<'_> {
     /// Changes the plan of an automatic rollback so that it returns adopted znodes to their earlier state.

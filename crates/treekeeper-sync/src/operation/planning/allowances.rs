@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::{AllowKind, Allowance, Allowed, Intent, Relation, ZnodePath};
 use treekeeper_plan::{Orphan, OrphanReason, OverBudget, Plan, Removals};
+use treekeeper_solr::FindingKind;
 
 use super::configsets::SolrCheck;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::solr::FindingKind;
 
 /// Why an entry does not count.
 #[derive(Clone, Copy, PartialEq, Eq)]

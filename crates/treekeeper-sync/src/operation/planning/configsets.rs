@@ -7,6 +7,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::reindex::HOW_TO_REINDEX;
 use treekeeper_model::{Allowed, Failure, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_plan::{Change, Orphan, OrphanReason, Plan};
+use treekeeper_solr::{
+    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaCheck,
+    SchemaFinding, abridged, layout,
+};
 
 use super::misreadings;
 use crate::gate::Blocker;
@@ -15,10 +19,6 @@ use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Receipt, ValidFiles};
-use crate::solr::{
-    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, SchemaCheck,
-    SchemaFinding, abridged, layout,
-};
 
 /// The result of checking a plan against Solr's collections.
 #[derive(Default)]

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
 use treekeeper_plan::{Change, DriftCheck, Origins, Plan};
+use treekeeper_solr::layout::configset_of;
 
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
-use crate::solr::layout::configset_of;
 
 impl Deployment<'_> {
     /// Returns how this operation handles drift.

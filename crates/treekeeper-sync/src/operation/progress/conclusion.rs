@@ -6,13 +6,13 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{Failure, FailureKind, Intent, TargetBranch, phrase};
 use treekeeper_plan::Plan;
+use treekeeper_solr::abridged;
 
 use super::Progress;
 use crate::operation::fetch::versions::Versions;
 use crate::operation::run::End;
 use crate::operation::types::denial;
 use crate::operation::{Backup, Denial, Goal, Mode, Outcome, Receipt};
-use crate::solr::abridged;
 
 /// The change of the recorded branch that a sync makes.
 #[derive(Default)]

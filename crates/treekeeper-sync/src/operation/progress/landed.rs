@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
 use treekeeper_plan::{self as plan, BatchLimits, Change, Counts, Plan};
+use treekeeper_solr::{NeededReload, SchemaFinding};
 
 use super::Progress;
 use crate::operation::{Commitment, Goal, Receipt};
-use crate::solr::{NeededReload, SchemaFinding};
 
 /// The applied transactions of the plans that were not completed.
 #[derive(Debug, Default)]

@@ -18,6 +18,7 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Observed, Relation, Revision, SourceFile, ZnodePath};
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{DiffCache, Plan};
+use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::layer::{self, Rules};
 
@@ -27,7 +28,6 @@ use super::{
     Shell, Store, Survey, Timestamp, ValidFiles,
 };
 use crate::gate::Blocker;
-use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 pub use messages::{Answer, Request};
 

@@ -13,8 +13,7 @@ use treekeeper_model::cluster::{ClusterState, STATE_PATH};
 use treekeeper_model::{DataVersion, ZnodePath};
 use treekeeper_plan::acls::SetAcl;
 use treekeeper_plan::{Change, Plan};
-
-use crate::solr::Rewrite;
+use treekeeper_solr::Rewrite;
 
 /// A write or a check of one znode, with its full path.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,12 +16,12 @@ use treekeeper_model::{
 };
 use treekeeper_plan::saved::PlanBase;
 use treekeeper_plan::{Batch, LastWrite, Origins, Plan};
+use treekeeper_solr::{NeededReload, SchemaFinding};
 use treekeeper_treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
 use crate::gate::Blocker;
 use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
-use crate::solr::{NeededReload, SchemaFinding};
 
 /// The time after which a running fetch is reported, since its timeout can take minutes.
 pub const FETCH_OVERDUE: Duration = Duration::from_secs(15);

@@ -9,6 +9,7 @@ use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath};
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{Plan, TreeDigest};
+use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sources::layer::Rules;
 
 use crate::gate::Blocker;
@@ -16,7 +17,6 @@ use crate::operation::{
     AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Fetched,
     KnownCommits, LineageQuery, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
 };
-use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 /// The input and output of an operation. It makes no decisions: it performs a request or reports its failure.
 ///

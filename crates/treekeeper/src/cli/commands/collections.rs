@@ -14,7 +14,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, counted};
-use treekeeper_sync::solr::DeclaredCollection;
+use treekeeper_solr::DeclaredCollection;
 
 use crate::cli::global::Global;
 use crate::cli::in_clone::{self, Clusters, Purpose};

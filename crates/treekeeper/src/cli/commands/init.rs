@@ -18,7 +18,7 @@ use treekeeper_core::adoption::{
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, counted, printable};
-use treekeeper_sync::solr::is_essential;
+use treekeeper_solr::is_essential;
 
 use crate::cli::global::Global;
 use crate::cli::init_commands::Commands;

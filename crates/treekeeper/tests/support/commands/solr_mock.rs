@@ -20,7 +20,7 @@ const NODE: &str = "127.0.0.1:8983_solr";
 macro_rules! recorded {
     ($name:literal) => {
         include_str!(concat!(
-            "../../../../treekeeper-sync/src/solr/recorded/",
+            "../../../../treekeeper-solr/src/recorded/",
             $name,
             ".json"
         ))

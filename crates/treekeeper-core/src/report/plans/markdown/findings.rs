@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::{NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_REVIEW_MAX, Phrase, SpanKind, listed};
+use treekeeper_solr::SchemaFinding;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::solr::SchemaFinding;
 
 use super::inline::{code, prose, sentence};
 use crate::report::follow_up;

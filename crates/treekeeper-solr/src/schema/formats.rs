@@ -1,0 +1,137 @@
+//! Digests of how a schema indexes its fields, by which a reindex tells old documents from new ones.
+//!
+//! A format is `FORM.VALUES`. The form is what segments show, and is [`HIDDEN`] if they do not. Clusters store these
+//! digests, so a release that computes them differently makes every document of an owed reindex count as old.
+
+use std::collections::BTreeSet;
+
+use sha2::{Digest, Sha256};
+use treekeeper_model::hex;
+use treekeeper_model::reindex::Formats;
+
+use super::definition::Schema;
+use super::field::{Family, Field, VECTOR_PROPERTIES};
+use super::index::Index;
+use super::resources::Resources;
+use crate::cloud::OwnFiles;
+use crate::config::SolrConfig;
+use crate::documents::Documents;
+use crate::handlers::search_handlers;
+use crate::xml::FileSet;
+
+/// Stands for the fields by which Solr identifies a document.
+pub(super) const UNIQUE_KEY: &str = "(uniqueKey)";
+/// Stands for all fields, if their names are secret or too many.
+pub(super) const WHOLE_SCHEMA: &str = "(schema)";
+
+const HIDDEN: &str = "?";
+
+/// The schema that a collection has in ZooKeeper.
+pub(crate) struct LiveSchema {
+    schema: Schema,
+    /// The paths of the handlers that may be able to count documents, the best first.
+    pub handlers: Vec<String>,
+}
+
+impl LiveSchema {
+    /// Reads the files that a collection uses.
+    pub fn of(files: FileSet, own: &OwnFiles) -> LiveSchema {
+        let documents = Documents::of(files, [own]);
+        let config = SolrConfig::of(&documents, own);
+        let xml = documents.xml(config.schema_file());
+        LiveSchema {
+            schema: Schema::of(xml, &mut Resources::new(&documents.files)),
+            handlers: search_handlers(&config),
+        }
+    }
+
+    /// Returns the present formats of the same fields; `None` if one may be in a part that cannot be read.
+    pub fn formats(&self, earlier: &Formats) -> Option<Formats> {
+        let formats = self.schema.formats(earlier.keys().cloned());
+        let is_complete = self.schema.gaps.is_empty() || formats.values().all(|format| !format.is_empty());
+        (is_complete && !self.schema.fields.is_empty()).then_some(formats)
+    }
+
+    /// Returns whether a segment holds one of these fields in another form than the schema gives it.
+    pub fn is_contradicted(&self, index: &Index, fields: &Formats) -> bool {
+        index.fields.iter().any(|(name, forms)| {
+            let wanted = self.schema.written(name).and_then(|field| field.form().ok());
+            fields.keys().any(|field| self.covers(field, name))
+                && wanted.is_some_and(|wanted| forms.iter().flatten().any(|form| *form != wanted))
+        })
+    }
+
+    /// Returns whether an index without a contradicting form can still hold values in the formats `old`.
+    pub fn may_hide(&self, index: &Index, old: &Formats, now: &Formats) -> bool {
+        outdated(old, now).any(|field| {
+            let [before, after] = [old, now].map(|formats| formats.get(field)?.split('.').next());
+            let is_visible = before != after && ![before, after].contains(&Some(HIDDEN));
+            let mut held = index.fields.iter().filter(|(name, _)| self.covers(field, name));
+            // `None` is a form that is not understood.
+            held.any(|(_, forms)| !is_visible || forms.contains(&None))
+        })
+    }
+
+    /// Returns whether a field, a pattern or a stand-in concerns the field of an index that has this name.
+    fn covers(&self, field: &str, name: &str) -> bool {
+        let is_match = field.strip_prefix('*').is_some_and(|end| name.ends_with(end))
+            || field
+                .strip_suffix('*')
+                .is_some_and(|start| name.starts_with(start));
+        [name, UNIQUE_KEY, WHOLE_SCHEMA].contains(&field)
+            || (is_match && !self.schema.fields.contains_key(name))
+    }
+}
+
+/// Returns the fields for which documents in the formats `old` do not fit the formats `now`.
+pub(crate) fn outdated<'a>(old: &'a Formats, now: &'a Formats) -> impl Iterator<Item = &'a String> {
+    now.keys()
+        .filter(|field| !now[*field].is_empty() && old.get(*field) != now.get(*field))
+}
+
+impl Schema {
+    /// Returns the formats of these fields, patterns and stand-ins.
+    pub fn formats(&self, fields: impl IntoIterator<Item = String>) -> Formats {
+        let with_format = |field: String| (field.clone(), self.format(&field));
+        fields.into_iter().map(with_format).collect()
+    }
+
+    fn format(&self, field: &str) -> String {
+        let parts = match field {
+            UNIQUE_KEY => vec![
+                self.unique_key.clone().unwrap_or_default(),
+                self.has_root().to_string(),
+            ],
+            WHOLE_SCHEMA => {
+                let names: BTreeSet<&str> = self.names().chain([UNIQUE_KEY]).collect();
+                let named = names.into_iter().filter(|name| *name != WHOLE_SCHEMA);
+                named
+                    .map(|name| format!("{name} {}", self.format(name)))
+                    .collect()
+            }
+            name => return self.written(name).map(format_of).unwrap_or_default(),
+        };
+        format!("{HIDDEN}.{}", digest(&parts))
+    }
+}
+
+fn format_of(field: &Field) -> String {
+    let kind = &field.field_type;
+    let mut values = match kind.family {
+        Some(family) if family.is_textual() => Vec::new(),
+        _ => vec![kind.class.clone()],
+    };
+    if kind.family == Some(Family::Vector) {
+        values.extend(VECTOR_PROPERTIES.map(|name| field.property(name).to_ascii_lowercase()));
+    }
+    values.extend(kind.enum_values.iter().flat_map(|all| all.iter().cloned()));
+
+    let form = field.form().map_or(HIDDEN.to_owned(), |form| {
+        digest(&form.properties().map(|(_, value)| value))
+    });
+    format!("{form}.{}", digest(&values))
+}
+
+fn digest(parts: &[String]) -> String {
+    hex(&Sha256::digest(parts.join("\0"))[..6])
+}

@@ -1,0 +1,347 @@
+//! The faults for which Solr refuses or misreads a configset, whatever other files and properties its nodes have.
+//!
+//! A commit is blocked for these, so a fault that is only likely does not belong here.
+
+mod attributes;
+mod check;
+mod encodings;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::collections::BTreeSet;
+use std::ptr;
+
+use treekeeper_formats::entities::resolve;
+use treekeeper_formats::{Document, Format, has_unknown_encoding};
+use treekeeper_model::{Ownership, ZnodePath};
+
+pub use self::check::LoadCheck;
+use self::encodings::Decoding;
+use super::contradictions;
+use super::definition::Schema;
+use super::field::Family;
+use super::finding::{Contradiction, Effect, SchemaChange};
+use super::resources::Resources;
+use crate::cloud::OwnFiles;
+use crate::config::SolrConfig;
+use crate::documents::Documents;
+use crate::layout::CONFIG_FILE;
+use crate::xml::{Element, Xml};
+
+const MALFORMED: &str = "not well-formed XML";
+/// Joins a cause and its line.
+const AT_LINE: &str = " at line ";
+const DELETED: &str = "deleted, while the rest of the configset stays";
+
+/// The search for faults in the versions of one configset.
+#[derive(Debug)]
+struct Inspection {
+    /// The files that the collections name.
+    variants: BTreeSet<OwnFiles>,
+    /// The decrypted files, which are not judged.
+    secret: BTreeSet<String>,
+    /// Whether the configuration and the schema may be deleted.
+    is_removable: bool,
+    /// `None` unless a collection uses the configset, so that its files are complete and were read from the cluster.
+    in_use: Option<UsedConfigset>,
+}
+
+/// A configset whose live files are all known, except those that are ignored.
+#[derive(Debug)]
+struct UsedConfigset {
+    path: ZnodePath,
+    ownership: Ownership,
+}
+
+/// The faults of one version of a configset.
+struct Faults(BTreeSet<SchemaChange>);
+
+impl Faults {
+    /// Returns whether the version has a fault at any line, or may have it behind malformed XML.
+    fn may_include(&self, fault: &SchemaChange) -> bool {
+        self.0.iter().any(|own| {
+            let [ours, theirs] = [own, fault].map(|it| it.cause.split(AT_LINE).next());
+            ours == Some(MALFORMED) || (own.subject == fault.subject && ours == theirs)
+        })
+    }
+}
+
+impl Inspection {
+    /// Returns the faults of a version. A missing file is a fault if the `live` version has it, or certainly lacks it.
+    fn faults(&self, documents: &Documents, live: &Documents) -> Faults {
+        let mut found = BTreeSet::new();
+        for own in &self.variants {
+            let config = SolrConfig::of(documents, own);
+            if !self.is_removable {
+                found.extend(deletion(&SolrConfig::of(live, own), &config, own));
+            }
+
+            let mut contradictions = Vec::new();
+            if self.is_readable(config.xml) {
+                found.extend(self.of_document(documents, config_file(own)));
+                contradictions.extend(of_config(&config));
+            }
+            let schema = documents.xml(config.schema_file());
+            if self.is_readable(schema) {
+                found.extend(self.of_document(documents, config.schema_file()));
+                found.extend(self.of_word_lists(schema, documents));
+                found.extend(of_attributes(schema));
+                contradictions.extend(of_schema(schema, documents));
+                let missing = contradictions::missing_files(schema, documents).into_iter();
+                contradictions.extend(
+                    missing.filter(|it| live.has(&it.fault.subject) || self.would_see(&it.fault.subject)),
+                );
+            }
+
+            // A node can set a `${property}` to another value than its default.
+            let certain = contradictions
+                .into_iter()
+                .filter(|it| it.fault.effect == Effect::FailsToLoad && it.element.variables.is_empty());
+            found.extend(certain.map(|it| it.fault));
+        }
+        Faults(found)
+    }
+
+    /// Returns whether a file would be among the live ones if the cluster had it.
+    fn would_see(&self, file: &str) -> bool {
+        self.in_use.as_ref().is_some_and(|configset| {
+            let path = ZnodePath::parse(&format!("{}/{file}", configset.path.as_str()));
+            path.is_ok_and(|path| !configset.ownership.ignores(&path))
+        })
+    }
+
+    fn is_readable(&self, xml: &Xml) -> bool {
+        !xml.files.iter().any(|file| self.secret.contains(file))
+    }
+
+    /// Returns the faults in the encoding of a document's files, or else in their syntax.
+    fn of_document(&self, documents: &Documents, top: &str) -> Vec<SchemaChange> {
+        let xml = documents.xml(top);
+        let enums = xml
+            .elements()
+            .filter_map(|it| resolve("", it.attribute("enumsConfig")?));
+        let mut found = Vec::new();
+        let mut is_exact = true;
+        for file in xml.files.iter().cloned().chain(enums) {
+            let Some(data) = documents.files.0.get(&file) else {
+                continue;
+            };
+            match encodings::of_xml(&file, data) {
+                Decoding::Exact => {}
+                Decoding::Faulty(fault) if !self.secret.contains(&file) => found.push(fault),
+                Decoding::Faulty(_) | Decoding::Unknown => is_exact = false,
+            }
+        }
+        if found.is_empty() && is_exact {
+            return malformed(documents, top);
+        }
+        found
+    }
+
+    fn of_word_lists(&self, schema: &Xml, documents: &Documents) -> Vec<SchemaChange> {
+        let components = read_by_solr(schema)
+            .flat_map(Element::descendants)
+            .filter(|it| matches!(it.name.as_str(), "charFilter" | "tokenizer" | "filter"));
+        let mut found = Vec::new();
+        for (files, reader) in components.flat_map(encodings::word_lists) {
+            for file in files.split(',').filter_map(|file| resolve("", file)) {
+                if let Some(data) = documents.files.0.get(&file)
+                    && !self.secret.contains(&file)
+                {
+                    found.extend(encodings::of_word_list(&file, data, reader));
+                }
+            }
+        }
+        found
+    }
+}
+
+fn config_file(own: &OwnFiles) -> &str {
+    own.config.as_deref().unwrap_or(CONFIG_FILE)
+}
+
+/// Returns the fault that the configuration or the schema is gone.
+fn deletion(live: &SolrConfig<'_>, new: &SolrConfig<'_>, own: &OwnFiles) -> Option<SchemaChange> {
+    let is_deleted = |file: &str| live.documents.has(file) && !new.documents.has(file);
+    let fault = |file: &str| SchemaChange::new(Effect::FailsToLoad, file, DELETED);
+    if is_deleted(config_file(own)) {
+        return Some(fault(config_file(own)));
+    }
+
+    // A schema may move to another name, if Solr then reads that.
+    let is_replaced = if new.has_known_schema_factory() {
+        new.documents.has(new.schema_file())
+    } else {
+        new.documents.schemas().next().is_some()
+    };
+    (is_deleted(live.schema_file()) && !is_replaced).then(|| fault(live.schema_file()))
+}
+
+/// Returns the elements of a schema that Solr reads: it ignores definitions in other places.
+fn read_by_solr(schema: &Xml) -> impl Iterator<Item = &Element> {
+    let top = schema.root.iter().flat_map(|root| &root.children);
+    top.flat_map(|element| match element.name.as_str() {
+        "types" | "fields" => {
+            let children = element.children.iter();
+            Vec::from_iter(children.filter(|child| is_type(child) == (element.name == "types")))
+        }
+        _ => vec![element],
+    })
+}
+
+fn is_type(element: &Element) -> bool {
+    matches!(element.name.as_str(), "fieldType" | "fieldtype")
+}
+
+/// Returns a fault for a document, or else for each of its parts, that is not well-formed.
+fn malformed(documents: &Documents, file: &str) -> Vec<SchemaChange> {
+    if let Some(data) = documents.files.0.get(file)
+        && !has_unknown_encoding(data)
+    {
+        let document = Document::new(data, Format::Xml);
+        if let Err(error) = document.check()
+            && !error.is_of_limits
+        {
+            // The parser's message can quote a secret.
+            let line = document
+                .text
+                .bytes()
+                .take(error.at)
+                .filter(|byte| *byte == b'\n')
+                .count()
+                + 1;
+            return vec![SchemaChange::new(
+                Effect::FailsToLoad,
+                file,
+                format!("{MALFORMED}{AT_LINE}{line}"),
+            )];
+        }
+    }
+    let parts = documents.xml(file).malformed.iter();
+    parts
+        .map(|part| SchemaChange::new(Effect::FailsToLoad, part, MALFORMED))
+        .collect()
+}
+
+fn of_config<'a>(config: &SolrConfig<'a>) -> Vec<Contradiction<'a>> {
+    let plugins = config
+        .parts
+        .iter()
+        .filter(|part| matches!(part.name.as_str(), "requestHandler" | "searchComponent"));
+    let mut found = values::of_config(config);
+    found.extend(plugins.filter_map(|plugin| lacking(plugin, &["name", "class"])));
+    found
+}
+
+/// Returns the faults in attributes that no `${property}` can change.
+fn of_attributes(schema: &Xml) -> Vec<SchemaChange> {
+    let mut found = Vec::new();
+    for element in read_by_solr(schema) {
+        let causes = match element.name.as_str() {
+            "field" | "dynamicField" => attributes::of_field(element),
+            _ if is_type(element) => attributes::of_type(element),
+            _ => continue,
+        };
+        for cause in causes {
+            found.push(SchemaChange::new(Effect::FailsToLoad, element.key(), cause));
+        }
+        for cause in attributes::misread_switches(element) {
+            found.push(SchemaChange::new(Effect::MisreadsFile, element.key(), cause));
+        }
+    }
+    found
+}
+
+fn of_schema<'a>(xml: &'a Xml, documents: &Documents) -> Vec<Contradiction<'a>> {
+    let schema = Schema::of(xml, &mut Resources::new(&documents.files));
+    let mut found = contradictions::of_schema(xml, &schema);
+    found.extend(of_definitions(xml, &schema));
+    let read: BTreeSet<_> = read_by_solr(xml).map(ptr::from_ref).collect();
+    found.retain(|it| read.contains(&ptr::from_ref(it.element)));
+
+    for element in read_by_solr(xml) {
+        let nearby = element.children.iter().chain([element]);
+        let similarities = nearby.filter(|it| it.name == "similarity");
+        found.extend(similarities.flat_map(values::of_similarity));
+    }
+    found
+}
+
+/// Returns the faults of a schema that [`contradictions::of_schema`] does not find.
+fn of_definitions<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
+    let mut found = Vec::new();
+    let mut types = BTreeSet::new();
+    for element in xml.elements() {
+        let name = element.key();
+        let fault =
+            |subject: &str, cause: &str| Contradiction::new(element, Effect::FailsToLoad, subject, cause);
+        match element.name.as_str() {
+            "field" => {
+                found.extend(lacking(element, &["name", "type"]));
+                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+            }
+            "dynamicField" => {
+                found.extend(lacking(element, &["name", "type"]));
+                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+                if element.attribute("default").is_some() {
+                    found.push(fault(name, "a dynamicField with a default"));
+                }
+                let is_pattern =
+                    name.matches('*').count() == 1 && (name.starts_with('*') || name.ends_with('*'));
+                if !is_pattern && !name.is_empty() {
+                    found.push(fault(name, "a dynamicField without one * at its start or end"));
+                }
+            }
+            "fieldType" | "fieldtype" => {
+                found.extend(lacking(element, &["name", "class"]));
+                if !types.insert(name) {
+                    found.push(fault(name, "defined twice as a type"));
+                }
+            }
+            "copyField" => found.extend(lacking(element, &["source", "dest"])),
+            "uniqueKey" => {
+                found.extend(key_fault(&element.text, schema).map(|cause| fault(&element.text, cause)))
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+/// Returns why a field cannot have its attributes.
+fn property_fault(field: &Element, schema: &Schema) -> Option<String> {
+    let field_type = schema.types.get(field.attribute("type")?)?;
+    let is_text = field_type.class == "TextField" && field_type.variables.is_empty();
+    (is_text && field.attribute("docValues") == Some("true")).then(|| "a TextField with docValues".to_owned())
+}
+
+/// Returns why a field cannot be the unique key.
+fn key_fault(name: &str, schema: &Schema) -> Option<&'static str> {
+    let Some(field) = schema.lookup(name) else {
+        return (!schema.may_have(name)).then_some("the uniqueKey, but not a field");
+    };
+    // An undefined type is a fault of its own, and says nothing about the field.
+    if field.assumed().next().is_some() || field.field_type.class.is_empty() {
+        return None;
+    }
+    if field.is("multiValued") {
+        return Some("the uniqueKey, but has multiple values");
+    }
+    if matches!(field.field_type.family, Some(Family::Point(_))) {
+        return Some("the uniqueKey, but has a point type");
+    }
+    if field.attributes.contains_key("default") {
+        return Some("the uniqueKey, but has a default");
+    }
+    let is_copied_to = schema.copies.iter().any(|(_, destination)| destination == name);
+    is_copied_to.then_some("the uniqueKey, but a copyField writes to it")
+}
+
+/// Returns a fault for the first of these attributes that an element lacks.
+fn lacking<'a>(element: &'a Element, required: &[&str]) -> Option<Contradiction<'a>> {
+    let missing = required.iter().find(|name| element.attribute(name).is_none())?;
+    let subject = element.attribute("name").unwrap_or(&element.name);
+    let cause = format!("defined without a {missing}");
+    Some(Contradiction::new(element, Effect::FailsToLoad, subject, cause))
+}

@@ -8,7 +8,6 @@
 //! renders them.
 
 pub mod admission;
-pub mod adoption;
 pub mod controller;
 pub mod explain;
 pub mod notification;

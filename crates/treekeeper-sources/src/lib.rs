@@ -7,5 +7,4 @@
 // The workspace's manifest says why this crate depends on it.
 use getrandom as _;
 
-pub mod capture;
 pub mod layer;

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
-use treekeeper_core::adoption::{Additions, NEW_SETTINGS, mount_section};
+use treekeeper_adoption::{Additions, NEW_SETTINGS, mount_section};
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_model::code::Code;
 use treekeeper_model::{

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_adoption::capture::{files_with_secrets, is_secret_file};
 use treekeeper_model::{SourceFile, ZnodePath, file_path};
-use treekeeper_sources::capture::{files_with_secrets, is_secret_file};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_treefile::{Exported, FileValues};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use treekeeper_core::adoption::Additions;
+use treekeeper_adoption::Additions;
 use treekeeper_model::{Problem, SourceFile, printable, text_file};
 
 use crate::engine::{self, RepositorySettings, SettingsFault};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use toml::Spanned;
-use treekeeper_core::adoption::EXCLUDED_MAX;
+use treekeeper_adoption::EXCLUDED_MAX;
 use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};

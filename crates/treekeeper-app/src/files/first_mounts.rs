@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use treekeeper_core::adoption::first_mounts;
+use treekeeper_adoption::first_mounts;
 use treekeeper_model::remedy::Remedy;
 use treekeeper_model::{Failure, Problem};
 

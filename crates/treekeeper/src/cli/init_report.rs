@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_adoption::{AdoptedSubtree, Form, Secret, SkipKind, Skipped, System};
 use treekeeper_app::authoring::init::ClusterScan;
 use treekeeper_app::settings::Settings;
-use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, SkipKind, Skipped, System};
 use treekeeper_model::{counted, printable};
 
 use super::init_commands::Commands;

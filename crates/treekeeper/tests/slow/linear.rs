@@ -12,10 +12,10 @@ use std::fmt::Write;
 use std::process::Command;
 use std::sync::Arc;
 
+use treekeeper_adoption::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, SourceFile, Tree, ZnodePath};
 use treekeeper_plan::{self as plan, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};
 use treekeeper_treefile as treefile;
 

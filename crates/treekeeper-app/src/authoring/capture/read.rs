@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use treekeeper_adoption::capture::WorkingCopy;
 use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
-use treekeeper_sources::capture::WorkingCopy;
 use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_treefile::{Diagnostic, FileValues};
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::adoption::AdoptedSubtree;
+use treekeeper_adoption::AdoptedSubtree;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{

@@ -1,7 +1,7 @@
 //! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
+use treekeeper_adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
 use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_model::code::Code;
 use treekeeper_model::{

@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_adoption::capture::{Capture, DriftedZnode};
 use treekeeper_model::{NAMED_REVIEW_MAX, Revision, counted, file_path, listed, printable};
-use treekeeper_sources::capture::{Capture, DriftedZnode};
 
 use crate::report::line::Line;
 

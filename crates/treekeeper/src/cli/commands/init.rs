@@ -5,6 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use treekeeper_adoption::{
+    AdoptedSubtree, Repository, Skipped, System, mount_existing, repository, unsearched_files,
+};
 use treekeeper_app::authoring::clone_repository::{Access, RecordedCluster};
 use treekeeper_app::authoring::export_files::acl_sections;
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
@@ -12,9 +15,6 @@ use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk;
-use treekeeper_core::adoption::{
-    AdoptedSubtree, Repository, Skipped, System, mount_existing, repository, unsearched_files,
-};
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, counted, printable};

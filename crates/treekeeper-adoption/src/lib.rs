@@ -1,9 +1,13 @@
 //! Adoption: turns a live cluster into the files of a repository whose first sync changes no znode.
 //!
-//! `survey` finds the known `applications`, `root` turns each subtree that may be configuration into files, and
-//! `repository` gives those their places, and `settings` describes them in the repository file.
+//! This crate is pure: it neither reads znodes nor writes files, and knows nothing of syncs or the status.
+//!
+//! [`Survey`] finds the known `applications`, [`Adopter`] turns each subtree that may be configuration into files,
+//! `repository` gives those their places, and `settings` describes them in the repository file. [`capture`] turns later
+//! drift into edits of those files.
 
 mod applications;
+pub mod capture;
 mod existing;
 mod file_names;
 mod first_mounts;

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath};
+use treekeeper_sources::layer::DeclaredMount;
 
 use super::batch::{Batch, Splice};
 use super::editor::{DriftedZnode, Editor, ReadDeployed, Reason};
 use super::text::TextFile;
 use super::working_copy::{Files, Znodes};
 use super::{properties, yaml};
-use crate::layer::DeclaredMount;
 
 /// The maximum number of definitions of one key, in all layers and documents, that are removed.
 const DEFINITIONS_MAX: usize = 32;

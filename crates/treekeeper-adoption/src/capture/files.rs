@@ -1,10 +1,10 @@
 //! Writes the live data of znodes back into mounts with layout `files`, which map each file to one znode.
 
 use treekeeper_model::{KEEP_FILE, Mount, NODE_DATA_FILE, SharedBytes, ZnodePath, file_path};
+use treekeeper_sources::layer::{DeclaredMount, export_files};
 
 use super::editor::{Editor, ReadDeployed, Reason, alone};
 use super::working_copy::below;
-use crate::layer::{DeclaredMount, export_files};
 
 impl Editor<'_> {
     /// Writes the data of a znode into the last layer that has a file for it, or else into the last layer.

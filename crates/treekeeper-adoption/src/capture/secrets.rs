@@ -8,12 +8,12 @@ use treekeeper_model::{
     encode, file_path,
 };
 use treekeeper_secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
+use treekeeper_sources::layer::Rules;
 use treekeeper_treefile::{self as treefile, FileProperty, FileValues};
 
 use super::editor::{DriftedZnode, Editor};
 use super::shared_json;
 use super::working_copy::{WorkingCopy, source, values};
-use crate::layer::Rules;
 
 /// Returns the znodes whose live data have a secret that the znode has neither in the deployed commit nor in the
 /// working copy, whose tree is `desired`.

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{DesiredTree, SharedBytes, SourceFile, ZnodePath};
+use treekeeper_sources::layer::validation::Checks;
+use treekeeper_sources::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
 use treekeeper_treefile::{Diagnostic, FileValues, named_files};
-
-use crate::layer::validation::Checks;
-use crate::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
 
 /// The bytes of files by name.
 pub(super) type Files = BTreeMap<String, SharedBytes>;

@@ -5,10 +5,10 @@ mod spring;
 
 use insta::assert_snapshot;
 use treekeeper_model::{Layers, Mount};
+use treekeeper_sources::layer::DeclaredMount;
 
 use super::working_copy::{Znodes, znodes};
 use super::*;
-use crate::layer::DeclaredMount;
 
 /// A change of others: the new data, or `None` for a deletion.
 type Change<'a> = (&'a str, Option<&'a str>);

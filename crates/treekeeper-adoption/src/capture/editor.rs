@@ -9,11 +9,11 @@ use treekeeper_model::{
     DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, Subtrees, ZnodePath,
     has_defined_data, is_of_zc_zk,
 };
+use treekeeper_sources::layer::DeclaredMount;
 use treekeeper_treefile::FileTree;
 
 use super::batch::Batch;
 use super::working_copy::{Files, WorkingCopy, Znodes, znodes};
-use crate::layer::DeclaredMount;
 
 /// A znode that differs from the deployed commit.
 #[derive(Clone, Debug)]

@@ -7,12 +7,12 @@ use treekeeper_model::{
     KeyOrder, NodeData, Properties, SharedBytes, SourceFile, Text, Value, ZnodePath, decode, encode,
     file_path,
 };
+use treekeeper_sources::layer::{NodeOrigins, Origin, origins};
 use treekeeper_treefile::{self as treefile, FileValues, PrintOptions, edit};
 
 use super::batch::Splice;
 use super::editor::{Editor, ReadDeployed, Reason, alone, is_same};
 use super::text::TextFile;
-use crate::layer::{NodeOrigins, Origin, origins};
 
 /// The property whose value, if it is the only one, is the data of its znode.
 const TEXT: &str = "string_value";

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use serde_json::Value;
 use treekeeper_formats::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use treekeeper_model::{Mount, SourceFile, unprintable};
+use treekeeper_sources::layer::{LayerLimits, leaves};
 
 use super::text::{line_start, next_line, spliced};
-use crate::layer::{LayerLimits, leaves};
 
 /// The indentation of a level in a file that has none yet.
 const INDENT: usize = 2;

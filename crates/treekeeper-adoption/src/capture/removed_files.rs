@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::{Mount, ZnodePath};
+use treekeeper_sources::layer::leaves;
 
 use super::editor::{DriftedZnode, ReadDeployed, Reason, is_checkout};
 use super::working_copy::{WorkingCopy, source};
-use crate::layer::leaves;
 
 /// Returns the file to remove for each deleted znode of a directory's file, or why the files must stay.
 pub(super) fn find(

@@ -17,7 +17,7 @@ use treekeeper_model::{
     write_json,
 };
 use treekeeper_plan::{Change, DiffOptions, Plan, diff};
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_testkit::wire as client;
 use treekeeper_treefile::expression::{evaluate, evaluate_property};
 use treekeeper_treefile::{FileTree, ParseLimits, canonical, parse, to_json};

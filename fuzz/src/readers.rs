@@ -7,7 +7,7 @@ use treekeeper_formats::{Document, Format};
 use treekeeper_model::backup::{PartName, read_index};
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::{Layout, Mount, Observed, SourceFile};
-use treekeeper_sources::layer::{LayerLimits, leaves};
+use treekeeper_sources::{LayerLimits, leaves};
 
 /// A properties file: see [`keys`].
 pub fn properties(bytes: &[u8]) {

@@ -69,7 +69,7 @@ pub fn mount_existing(
 
 /// Returns whether no znode has a name that `directory_files` would interpret.
 pub(super) fn allows_directory_files<'a>(mut files: impl Iterator<Item = &'a String>) -> bool {
-    files.all(|file| !file.is_empty() && !treekeeper_sources::layer::is_directory_file(file))
+    files.all(|file| !file.is_empty() && !treekeeper_sources::is_directory_file(file))
 }
 
 fn configsets(root: &AdoptedSubtree) -> BTreeMap<String, DirectoryContents> {

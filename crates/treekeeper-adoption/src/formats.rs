@@ -76,7 +76,7 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
             _ => None,
         };
         let fails = |id: &&NodeId| match (kind, &tree.content(**id).data) {
-            (Some(kind), data) => !treekeeper_sources::layer::validation::is_valid_rule(kind, data),
+            (Some(kind), data) => !treekeeper_sources::validation::is_valid_rule(kind, data),
             (None, data) => Document::new(data, format).check().is_err(),
         };
         let failed: Vec<ZnodePath> = found.iter().filter(fails).map(|id| tree.path(*id)).collect();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::{Layout, LiveTree, Mount, NodeId, SourceFile};
-use treekeeper_sources::layer::{Rules, leaves, print_leaves};
+use treekeeper_sources::{Rules, leaves, print_leaves};
 
 use super::formats::{is_document_name, is_json};
 

@@ -11,7 +11,7 @@ use treekeeper_model::{
 };
 use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
 use treekeeper_solr::layout;
-use treekeeper_sources::layer::{Rules, export_files, print_leaves};
+use treekeeper_sources::{Rules, export_files, print_leaves};
 use treekeeper_treefile::{PrintOptions, export, is_zc_zk_tree};
 
 use super::applications::is_traefik;

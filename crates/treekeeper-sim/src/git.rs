@@ -6,7 +6,7 @@ use treekeeper_model::acl::{ALL, READ};
 use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Failure, Relation, Revision, SourceFile};
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::exchange::Expected;
 use treekeeper_sync::operation::KnownCommits;
 use treekeeper_sync::operation::stepper::Answer;

@@ -9,7 +9,7 @@ use treekeeper_model::{
     DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, Subtrees, ZnodePath,
     has_defined_data, is_of_zc_zk,
 };
-use treekeeper_sources::layer::DeclaredMount;
+use treekeeper_sources::DeclaredMount;
 use treekeeper_treefile::FileTree;
 
 use super::batch::Batch;

@@ -1,7 +1,7 @@
 //! Writes the live data of znodes back into mounts with layout `files`, which map each file to one znode.
 
 use treekeeper_model::{KEEP_FILE, Mount, NODE_DATA_FILE, SharedBytes, ZnodePath, file_path};
-use treekeeper_sources::layer::{DeclaredMount, export_files};
+use treekeeper_sources::{DeclaredMount, export_files};
 
 use super::editor::{Editor, ReadDeployed, Reason, alone};
 use super::working_copy::below;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath};
-use treekeeper_sources::layer::DeclaredMount;
+use treekeeper_sources::DeclaredMount;
 
 use super::batch::{Batch, Splice};
 use super::editor::{DriftedZnode, Editor, ReadDeployed, Reason};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::{Mount, ZnodePath};
-use treekeeper_sources::layer::leaves;
+use treekeeper_sources::leaves;
 
 use super::editor::{DriftedZnode, ReadDeployed, Reason, is_checkout};
 use super::working_copy::{WorkingCopy, source};

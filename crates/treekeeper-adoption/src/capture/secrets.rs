@@ -8,7 +8,7 @@ use treekeeper_model::{
     encode, file_path,
 };
 use treekeeper_secrets::{SecretNames, has_secrets, is_secret_znode, secret_values, secrets_in};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_treefile::{self as treefile, FileProperty, FileValues};
 
 use super::editor::{DriftedZnode, Editor};

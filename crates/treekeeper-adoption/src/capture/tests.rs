@@ -5,7 +5,7 @@ mod spring;
 
 use insta::assert_snapshot;
 use treekeeper_model::{Layers, Mount};
-use treekeeper_sources::layer::DeclaredMount;
+use treekeeper_sources::DeclaredMount;
 
 use super::working_copy::{Znodes, znodes};
 use super::*;

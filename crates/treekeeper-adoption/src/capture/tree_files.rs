@@ -7,7 +7,7 @@ use treekeeper_model::{
     KeyOrder, NodeData, Properties, SharedBytes, SourceFile, Text, Value, ZnodePath, decode, encode,
     file_path,
 };
-use treekeeper_sources::layer::{NodeOrigins, Origin, origins};
+use treekeeper_sources::{NodeOrigins, Origin, origins};
 use treekeeper_treefile::{self as treefile, FileValues, PrintOptions, edit};
 
 use super::batch::Splice;

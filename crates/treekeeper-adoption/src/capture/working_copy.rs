@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{DesiredTree, SharedBytes, SourceFile, ZnodePath};
-use treekeeper_sources::layer::validation::Checks;
-use treekeeper_sources::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
+use treekeeper_sources::validation::Checks;
+use treekeeper_sources::{self as layer, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
 use treekeeper_treefile::{Diagnostic, FileValues, named_files};
 
 /// The bytes of files by name.

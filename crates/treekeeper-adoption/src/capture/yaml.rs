@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use treekeeper_formats::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use treekeeper_model::{Mount, SourceFile, unprintable};
-use treekeeper_sources::layer::{LayerLimits, leaves};
+use treekeeper_sources::{LayerLimits, leaves};
 
 use super::text::{line_start, next_line, spliced};
 

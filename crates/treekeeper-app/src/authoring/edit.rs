@@ -13,7 +13,7 @@ use treekeeper_model::{
 };
 use treekeeper_plan::Trim;
 use treekeeper_secrets::{MASK, SecretNames, looks_secret};
-use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
+use treekeeper_sources::{self as layer, Graft, Rules, merge_at};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
 

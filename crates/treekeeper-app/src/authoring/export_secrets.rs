@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_adoption::capture::{files_with_secrets, is_secret_file};
 use treekeeper_model::{SourceFile, ZnodePath, file_path};
-use treekeeper_sources::layer::{ExportedFiles, Rules};
+use treekeeper_sources::{ExportedFiles, Rules};
 use treekeeper_treefile::{Exported, FileValues};
 
 /// Returns the files with secrets when the znode at `path` is exported to `place` with layout `files`.

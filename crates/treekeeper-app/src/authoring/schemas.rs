@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::SourceFile;
-use treekeeper_sources::layer::validation::{Checks, Rule};
+use treekeeper_sources::validation::{Checks, Rule};
 use treekeeper_treefile::Diagnostic;
 
 use crate::engine;

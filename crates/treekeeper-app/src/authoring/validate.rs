@@ -10,9 +10,9 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
 use treekeeper_secrets::SecretNames;
 use treekeeper_solr as solr;
-use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
-use treekeeper_sources::layer::{
-    self, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
+use treekeeper_sources::validation::{Finding, Rule, Sources, json_faults};
+use treekeeper_sources::{
+    self as layer, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
 };
 use treekeeper_treefile::{self as treefile, Diagnostic, Label, directory_of};
 

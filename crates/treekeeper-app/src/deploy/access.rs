@@ -8,7 +8,7 @@ use treekeeper_model::acl_rules::{ANYONE, AclPolicy, SELF};
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_model::{Problem, printable, quoted};
-use treekeeper_sources::layer::Destination;
+use treekeeper_sources::Destination;
 
 use crate::config::{AclKeys, Config, DecryptKeys, HardeningKeys, IdentityKey, PrincipalKey};
 use crate::duration::duration;

@@ -16,7 +16,7 @@ use treekeeper_model::{
     ZnodePath, printable,
 };
 use treekeeper_plan::{BatchLimits, DeleteBudget, WireSizes};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::action::{Overrides, managed_root};
 use treekeeper_sync::gate::{HostRules, Policy};

@@ -20,7 +20,7 @@ use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{DesiredTree, Problem, ZnodePath, counted, printable};
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};
 use treekeeper_sync::remedies::{Command, sentence, sentences};
 

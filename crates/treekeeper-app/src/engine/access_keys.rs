@@ -10,7 +10,7 @@ use treekeeper_model::acl::permissions;
 use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{FilePattern, SourceFile, quoted};
-use treekeeper_sources::layer::EncryptedFiles;
+use treekeeper_sources::EncryptedFiles;
 use treekeeper_treefile::Label;
 
 /// The maximum number of globs in all ACL rules of a file.

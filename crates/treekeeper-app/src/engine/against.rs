@@ -13,7 +13,7 @@ use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_plan::{Change, Plan};
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,

@@ -2,7 +2,7 @@
 
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{ClusterVersion, Revision};
-use treekeeper_sources::layer::{Rules, unmounted_warning};
+use treekeeper_sources::{Rules, unmounted_warning};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 

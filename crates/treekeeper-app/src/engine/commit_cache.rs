@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use treekeeper_model::{Failure, Relation, Revision};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::operation::KnownCommits;
 
 use super::commit_tree::CommitTree;

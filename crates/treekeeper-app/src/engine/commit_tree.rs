@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
-use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
-use treekeeper_sources::layer::{self, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
+use treekeeper_sources::validation::{Checks, ValidationSummary};
+use treekeeper_sources::{self as layer, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
 use treekeeper_sync::operation::{Evaluation, ValidFiles};
 use treekeeper_treefile::Diagnostic;
 

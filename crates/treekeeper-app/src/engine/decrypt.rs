@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use treekeeper_model::{SharedBytes, printable};
-use treekeeper_sources::layer::{Decrypt, Destination, EncryptedFiles, Vault};
+use treekeeper_sources::{Decrypt, Destination, EncryptedFiles, Vault};
 
 use crate::program::{Output, Program, ProgramError};
 

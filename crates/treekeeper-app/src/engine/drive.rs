@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::{ClusterVersion, DesiredTree, Failure, FailureKind, LiveTree, Revision};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Evaluation, Event, Fetched, KnownCommits, LockAnswer, Mode, Outcome,

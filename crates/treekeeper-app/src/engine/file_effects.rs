@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use treekeeper_model::file_path::{below, spelled};
 use treekeeper_model::{Failure, Layout, Mount, Revision, SourceFile};
-use treekeeper_sources::layer::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
+use treekeeper_sources::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
 use treekeeper_treefile::{directory_of, named_files};
 
 use super::RepositorySource;

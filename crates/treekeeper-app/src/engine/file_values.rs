@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{SharedBytes, SourceFile};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_treefile::budget::stored_file_bytes;
 use treekeeper_treefile::{FileValues, NotReadable, named_files};
 

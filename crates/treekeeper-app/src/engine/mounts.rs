@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
-use treekeeper_sources::layer::{
-    self, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile, Rules,
-    Vault,
+use treekeeper_sources::{
+    self as layer, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile,
+    Rules, Vault,
 };
 use treekeeper_treefile::Diagnostic;
 use treekeeper_treefile::budget::{Budget, ZNODE_BYTES, path_cost};

@@ -13,9 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use treekeeper_model::SourceFile;
-use treekeeper_sources::layer::{
-    Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules,
-};
+use treekeeper_sources::{Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules};
 use treekeeper_treefile::budget::Budget;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};

@@ -17,8 +17,8 @@ use treekeeper_model::{
     SourceFile, phrase, printable, quoted,
 };
 use treekeeper_solr::DeclaredCollection;
-use treekeeper_sources::layer::validation::Rule;
-use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
+use treekeeper_sources::validation::Rule;
+use treekeeper_sources::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_treefile::Diagnostic;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};

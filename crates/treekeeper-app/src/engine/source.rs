@@ -8,7 +8,7 @@ use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
 };
-use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
+use treekeeper_sources::{DeclaredMount, Rules, Vault};
 use treekeeper_sync::operation::{Evaluation, Fetched, KnownCommits, ValidFiles};
 use treekeeper_treefile::{Diagnostic, named_files};
 

@@ -9,7 +9,7 @@ use treekeeper_adoption::EXCLUDED_MAX;
 use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
-use treekeeper_sources::layer::validation::Rule;
+use treekeeper_sources::validation::Rule;
 use treekeeper_treefile::Label;
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.

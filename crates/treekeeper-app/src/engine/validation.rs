@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use treekeeper_model::{DesiredTree, SourceFile};
-use treekeeper_sources::layer::DeclaredMount;
-use treekeeper_sources::layer::validation::{Checks, Sources};
+use treekeeper_sources::DeclaredMount;
+use treekeeper_sources::validation::{Checks, Sources};
 
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::mounts::read_data;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use treekeeper_model::SourceFile;
-use treekeeper_sources::layer::validation::wildcard_warning;
+use treekeeper_sources::validation::wildcard_warning;
 use treekeeper_treefile::{Diagnostic, Label};
 
 /// The keys whose values are lists of globs.

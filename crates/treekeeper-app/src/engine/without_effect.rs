@@ -8,7 +8,7 @@ use std::path::Path;
 
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Failure, NAMED_DETAILED_MAX, Revision, listed, printable};
-use treekeeper_sources::layer::{MountSources, Rules, is_readme, unmounted_files};
+use treekeeper_sources::{MountSources, Rules, is_readme, unmounted_files};
 use treekeeper_sync::operation::{Outcome, Receipt};
 
 use super::RepositorySource;

@@ -6,7 +6,7 @@ use std::iter;
 use std::path::Path;
 
 use treekeeper_model::{Problem, SourceFile};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 
 use super::file_error::FileError;
 use crate::engine::with_file_values;

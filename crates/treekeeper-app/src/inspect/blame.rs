@@ -16,7 +16,7 @@ use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, SourceFile, Text, Value,
     ZnodePath, counted, decode, file_path, printable, utc,
 };
-use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
+use treekeeper_sources::{self as layer, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_sync::operation::{KnownCommits, Timestamp};
 use treekeeper_treefile::{self as treefile, FileTree};
 

@@ -12,7 +12,7 @@ use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts}
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths};
 use treekeeper_plan::{Change, Plan, between};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 
 use crate::repository::Repository;

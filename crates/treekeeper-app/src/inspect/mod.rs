@@ -26,7 +26,7 @@ use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
-use treekeeper_sources::layer::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
+use treekeeper_sources::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sync::operation::Scope;
 use treekeeper_treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,

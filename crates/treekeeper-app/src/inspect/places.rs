@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use treekeeper_model::{Revision, ZnodePath};
 use treekeeper_plan::{Change, property_changes};
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::operation::{KnownCommits, Receipt};
 use treekeeper_treefile::{self as treefile, FileValues};
 

@@ -10,7 +10,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 

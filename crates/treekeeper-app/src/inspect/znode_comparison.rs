@@ -8,7 +8,7 @@ use treekeeper_plan::display::property_text;
 use treekeeper_plan::text_view::numbered_lines;
 use treekeeper_plan::{DisplayOptions, Secrets};
 use treekeeper_secrets::{MASK, Neighbors, SecretNames};
-use treekeeper_sources::layer::{NodeOrigins, Origin};
+use treekeeper_sources::{NodeOrigins, Origin};
 
 use super::blame_input::BlameInput;
 use super::shown_data::versions_at;

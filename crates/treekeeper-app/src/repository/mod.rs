@@ -10,7 +10,7 @@ use std::time::Duration;
 use treekeeper_core::report::history::{CommitReport, Commits};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Layers, Revision, history, utc};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Timestamp;
 
 use self::memory::GenerationRecord;

@@ -29,7 +29,7 @@ use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
 use treekeeper_plan::JUTE_MAXBUFFER;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::{LayerLimits, Rules};
+use treekeeper_sources::{LayerLimits, Rules};
 use treekeeper_treefile::ParseLimits;
 
 use self::agent::{AgentSettings, HostSettings};

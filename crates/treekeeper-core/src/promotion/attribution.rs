@@ -318,7 +318,7 @@ fn have_same_rules(one: &DesiredTree, other: &DesiredTree) -> bool {
 #[cfg(test)]
 mod tests {
     use treekeeper_model::SourceFile;
-    use treekeeper_sources::layer::{self, Rules};
+    use treekeeper_sources::{self as layer, Rules};
 
     use super::*;
 

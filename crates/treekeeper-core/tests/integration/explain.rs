@@ -24,10 +24,8 @@ use treekeeper_model::{
 use treekeeper_plan::saved::{SavedFault, StaleItem};
 use treekeeper_plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
-use treekeeper_sources::layer::{
-    LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,
-};
+use treekeeper_sources::validation::{Checks, Finding, Rule, Sources, wildcard_warning};
+use treekeeper_sources::{LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 use treekeeper_sync::operation::{OpFault, Refusal, Stale};
 use treekeeper_sync::remedies::{Command, sentence};

@@ -1,7 +1,3 @@
-//! The integration tests of the core: conformance cases, laws over random input, and the catalogue of codes.
+//! The integration tests of the reports: the catalogue of codes.
 
-mod canonical;
-mod conformance;
 mod explain;
-mod layouts;
-mod roundtrip;

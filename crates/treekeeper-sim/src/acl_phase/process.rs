@@ -12,7 +12,7 @@ use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Relation, Revision, Sour
 use treekeeper_plan::BatchLimits;
 use treekeeper_plan::acls::{FoundAcl, SetAcl};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::exchange::{
     Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
     ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,

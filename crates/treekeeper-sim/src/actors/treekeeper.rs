@@ -12,7 +12,7 @@ use treekeeper_model::{
     Value, ZnodePath,
 };
 use treekeeper_plan::{DriftFingerprint, Trim};
-use treekeeper_sources::layer::{LayerLimits, Rules, merge_at};
+use treekeeper_sources::{LayerLimits, Rules, merge_at};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};

@@ -31,7 +31,7 @@ use treekeeper_model::{DesiredNode, Intent, Layers, Tree};
 use treekeeper_plan::DiffCache;
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_secrets::Redaction;
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 
 use self::progress::Progress;
 use self::run::Run;

@@ -28,7 +28,7 @@ use treekeeper_model::{
 };
 use treekeeper_plan::{BatchLimits, Change, DeleteBudget, Trim};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::LayerLimits;
+use treekeeper_sources::LayerLimits;
 use treekeeper_treefile::ParseLimits;
 
 use super::stepper::{Answer, Request, Stepper};

@@ -232,7 +232,7 @@ fn oversized_computed_lists_are_rejected() {
 #[test]
 fn reprs_match_python_2_across_the_corpus() {
     let corpus: serde_json::Value =
-        serde_json::from_str(include_str!("../../../treekeeper-core/tests/data/parse.json")).unwrap();
+        serde_json::from_str(include_str!("../../../treekeeper-sources/tests/data/parse.json")).unwrap();
     let mut compared = 0;
     for case in corpus["cases"].as_array().unwrap() {
         let Some(text) = case["input"].as_str() else {

@@ -45,7 +45,7 @@ use measure::Report;
 use program::Program;
 use shape::Shape;
 use treekeeper_model::{DesiredTree, SourceFile};
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::{self as layer, Rules};
 use treekeeper_testkit::launcher::ZooKeeper;
 
 /// The same trees on every machine.

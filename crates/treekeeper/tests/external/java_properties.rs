@@ -12,7 +12,7 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use treekeeper_model::{SourceFile, check_name};
-use treekeeper_sources::layer::{LayerLimits, leaves};
+use treekeeper_sources::{LayerLimits, leaves};
 use treekeeper_testkit::launcher::java;
 
 const FILES: usize = 5_000;

@@ -16,7 +16,7 @@ use treekeeper_adoption::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, SourceFile, Tree, ZnodePath};
 use treekeeper_plan::{self as plan, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::{self, DeclaredMount, Rules};
+use treekeeper_sources::{self as layer, DeclaredMount, Rules};
 use treekeeper_treefile as treefile;
 
 /// Holds the work for the test that runs under valgrind: `WORK SIZE`.

@@ -19,7 +19,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, printable};
 use treekeeper_plan::Change;
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
 use treekeeper_treefile::Diagnostic;
 

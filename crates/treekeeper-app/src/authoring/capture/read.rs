@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_adoption::capture::WorkingCopy;
 use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
-use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
+use treekeeper_sources::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_treefile::{Diagnostic, FileValues};
 
 use crate::authoring::schemas;

@@ -8,8 +8,7 @@ use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
     DesiredTree, Layout, Mount, OnDrift, Ownership, Problem, ZnodePath, phrase, printable, shell_word,
 };
-use treekeeper_sources::layer::EncryptedFiles;
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::{EncryptedFiles, Rules};
 
 use crate::authoring::repository_file::RepositoryFile;
 use crate::authoring::validate::TreeFiles;

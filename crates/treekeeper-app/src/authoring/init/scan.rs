@@ -8,7 +8,7 @@ use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, Problem, RUN_TIME_ROOTS, RuleSource,
     SecretPaths, Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
 
 use crate::authoring::export_files::check_mountable;

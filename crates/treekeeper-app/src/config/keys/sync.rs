@@ -148,7 +148,7 @@ pub struct LimitKeys {
     pub expanded_bytes: u64,
     /// The maximum total size of files that are referenced by several `@"file"` values, in bytes. A file
     /// counts once per reference.
-    #[default(treekeeper_sources::layer::LayerLimits::default().repeated_file_bytes)]
+    #[default(treekeeper_sources::LayerLimits::default().repeated_file_bytes)]
     pub repeated_file_bytes: u64,
     /// The maximum length of a line in a tree file, in bytes.
     #[default(ParseLimits::default().line_bytes)]

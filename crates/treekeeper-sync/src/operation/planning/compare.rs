@@ -7,7 +7,7 @@ use treekeeper_model::cluster::Phase;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{Allowed, DesiredTree, LiveTree, Revision, ZnodePath};
 use treekeeper_plan::{self as plan, DiffCache, DiffOptions, Plan, Protections, TreeDigest};
-use treekeeper_sources::layer;
+use treekeeper_sources as layer;
 
 use crate::gate;
 use crate::operation::evaluate::earlier::IntermediateCommits;

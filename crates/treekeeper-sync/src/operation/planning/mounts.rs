@@ -6,7 +6,7 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::spring::{is_in_root, items_of, list_of};
 use treekeeper_model::{DesiredTree, LiveTree, Mounted, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 use treekeeper_plan::{Change, Plan};
-use treekeeper_sources::layer::is_stray;
+use treekeeper_sources::is_stray;
 
 /// Returns the warnings about the mounts that a plan changes; safe to print.
 pub(super) fn warnings(plan: &Plan, desired: &DesiredTree, live: &LiveTree) -> Vec<String> {

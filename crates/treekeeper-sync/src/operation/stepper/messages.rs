@@ -11,8 +11,8 @@ use treekeeper_model::{
 };
 use treekeeper_plan::Plan;
 use treekeeper_plan::acls::FoundAcl;
-use treekeeper_sources::layer::Rules;
-use treekeeper_sources::layer::validation::ValidationSummary;
+use treekeeper_sources::Rules;
+use treekeeper_sources::validation::ValidationSummary;
 use treekeeper_treefile::Diagnostic;
 
 use crate::gate::Blocker;

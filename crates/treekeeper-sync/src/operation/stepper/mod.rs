@@ -19,8 +19,8 @@ use treekeeper_model::{LiveTree, Observed, Relation, Revision, SourceFile, Znode
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{DiffCache, Plan};
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
-use treekeeper_sources::layer::validation::ValidationSummary;
-use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::validation::ValidationSummary;
+use treekeeper_sources::{self as layer, Rules};
 
 use super::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,

@@ -173,7 +173,7 @@ fn import_honors_configured_and_recorded_protect_globs() {
             bytes: b"/a\n  v = 1\n".to_vec(),
         };
         let (tree, _) = treekeeper_treefile::parse(Arc::new(file), &ParseLimits::default());
-        let graft = treekeeper_sources::layer::merge_at(
+        let graft = treekeeper_sources::merge_at(
             vec![tree],
             Overlay::Merge,
             &LayerLimits::default(),

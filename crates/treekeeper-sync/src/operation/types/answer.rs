@@ -9,7 +9,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::remedy::{Fix, Inspect, Remedy, Retry};
 use treekeeper_model::{DesiredTree, LiveTree, Mount, Revision, TargetBranch, ZnodePath};
-use treekeeper_sources::layer::validation::ValidationSummary;
+use treekeeper_sources::validation::ValidationSummary;
 use treekeeper_treefile::Diagnostic;
 
 use crate::operation::LockHeld;

@@ -12,7 +12,7 @@ use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, Reason, SharedBytes, ZnodePath};
 use treekeeper_plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::{Graft, Rules};
+use treekeeper_sources::{Graft, Rules};
 
 use crate::action::Reviewed;
 use crate::gate::{Admission, HostRules, Policy};

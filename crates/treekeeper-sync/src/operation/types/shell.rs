@@ -10,7 +10,7 @@ use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePat
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{Plan, TreeDigest};
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 
 use crate::gate::Blocker;
 use crate::operation::{

@@ -31,7 +31,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
-use treekeeper_sources::layer::{ExportedFiles, Rules};
+use treekeeper_sources::{ExportedFiles, Rules};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_treefile::{Exported, LeftOut, PrintOptions, statements};
 

@@ -14,7 +14,7 @@ use treekeeper_app::repository::Repository as Source;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Failure, Layers, Revision};
 use treekeeper_plan::TreeDigest;
-use treekeeper_sources::layer::{Destination, Rules};
+use treekeeper_sources::{Destination, Rules};
 use treekeeper_sync::operation::{Evaluation, KnownCommits, ValidFiles};
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::repository::Repository;

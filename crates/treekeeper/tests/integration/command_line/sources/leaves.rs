@@ -105,7 +105,7 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
 #[test]
 fn default_server_accepts_a_file_at_the_default_size_limit() {
     let fixture = Fixture::new();
-    let bytes = treekeeper_sources::layer::LayerLimits::default().node_data_bytes;
+    let bytes = treekeeper_sources::LayerLimits::default().node_data_bytes;
     assert!(bytes >= 1_000_000);
     let settings = "[[mount]]\nat = '/s'\nfrom = 'solr'\nlayout = 'files'\n";
     for letter in ["x", "y"] {

@@ -17,7 +17,7 @@ use treekeeper_model::{Intent, OnDrift, Overlay, Ownership};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_plan::{BatchLimits, DeleteBudget};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sources::layer::Rules;
+use treekeeper_sources::Rules;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{HostRules, Policy};
 use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, Mode, Operation, Receipt, SyncOptions};

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, RootScope, Tree, ZnodePath};
 
 use super::*;
-use crate::layer::{self, Rules};
+use crate::Rules;
 
 /// Returns what a tree file and mounts, each `AT FROM [no trim]`, desire together; files are `PATH=DATA`.
 fn mounted(text: &str, mounts: &[&str], files: &[&str]) -> Result<DesiredTree, Vec<Diagnostic>> {
@@ -14,7 +14,7 @@ fn mounted(text: &str, mounts: &[&str], files: &[&str]) -> Result<DesiredTree, V
         name: "a.zk".to_owned(),
         bytes: text.as_bytes().to_vec(),
     };
-    let (desired, diagnostics) = layer::read(&[Arc::new(source)], &Rules::default());
+    let (desired, diagnostics) = crate::read(&[Arc::new(source)], &Rules::default());
     assert!(diagnostics.is_empty());
     let mut made = Vec::new();
     let mut wrong = Vec::new();
@@ -241,7 +241,7 @@ fn mounted_back(live: &LiveTree) -> Vec<(String, Vec<u8>)> {
     assert_eq!(chosen.len(), listed.len());
     let files = exported.files.clone().into_iter();
     let files = files.map(|(path, data)| MountedFile { path, data }).collect();
-    let (empty, _) = layer::read(&[], &Rules::default());
+    let (empty, _) = crate::read(&[], &Rules::default());
     let desired = mount_all(empty.unwrap(), declared, files);
     let node = |id| {
         (

@@ -5,7 +5,7 @@ use treekeeper_model::{Layers, Overlay, TreeDigest};
 
 use super::texts::{rules, texts};
 use super::*;
-use crate::layer::evaluate;
+use crate::evaluate;
 
 const NAMES: [&str; 6] = [
     "base/a.zk",

@@ -9,7 +9,7 @@ use treekeeper_secrets::{MASK, has_secrets};
 use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, FileValues, Label};
 
 use super::Finding;
-use crate::layer::{DeclaredMount, Rules, leaves, origins};
+use crate::{DeclaredMount, Rules, leaves, origins};
 
 /// The files that a desired tree was made of.
 pub struct Sources<'a> {

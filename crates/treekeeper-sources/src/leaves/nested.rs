@@ -9,7 +9,7 @@ use treekeeper_model::code::Code;
 use treekeeper_treefile::budget::Budget;
 
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, pay_for, slash_in_key};
-use crate::layer::LayerLimits;
+use crate::LayerLimits;
 
 /// Returns the documents of a YAML file.
 pub(super) fn of_yaml(

@@ -9,7 +9,7 @@ use treekeeper_model::text_file::text_start;
 use treekeeper_treefile::budget::Budget;
 
 use super::{Fault, Reading, nested};
-use crate::layer::LayerLimits;
+use crate::LayerLimits;
 
 /// Returns the one document of a text, or none if it is blank.
 pub(super) fn read(

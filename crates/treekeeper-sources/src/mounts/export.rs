@@ -3,7 +3,7 @@
 use treekeeper_model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
 use treekeeper_treefile::{GitFilterOutput, LeftOut};
 
-use crate::layer::LayerLimits;
+use crate::LayerLimits;
 
 /// The longest name of a file.
 const NAME_BYTES_MAX: usize = 255;

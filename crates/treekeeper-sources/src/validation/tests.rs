@@ -5,7 +5,7 @@ use treekeeper_model::SourceFile;
 use treekeeper_secrets::SecretNames;
 
 use super::*;
-use crate::layer::{self, DeclaredMount, MountedFile, Rules};
+use crate::{DeclaredMount, MountedFile, Rules};
 
 /// Returns what a rule says about the znode `/m/NAME`; the first of `schemas` is its schema.
 fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -> Vec<Diagnostic> {
@@ -58,8 +58,8 @@ fn judge_with(
         path: name.to_owned(),
         data: data.into(),
     };
-    let empty = layer::evaluate(Vec::new(), &rules).unwrap();
-    let desired = layer::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits)
+    let empty = crate::evaluate(Vec::new(), &rules).unwrap();
+    let desired = crate::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits)
         .unwrap()
         .0;
     let sources = Sources {

@@ -9,7 +9,7 @@ use treekeeper_treefile::{Diagnostic, GitFilterOutput, Label};
 
 use super::names::is_shared_by_name;
 use super::{DeclaredMount, Kind, MountEntry};
-use crate::layer::refusal::Limit;
+use crate::refusal::Limit;
 
 fn diagnostic(code: Code, message: String, primary: Label, help: String) -> Diagnostic {
     Diagnostic {
@@ -278,7 +278,7 @@ pub(super) fn leaves_too_large(declared: &DeclaredMount, bytes: u64, allowed: u6
             declared.mount.from
         ),
         declared.label("from", "mounted here"),
-        crate::layer::leaves::SIZE_HELP.to_owned(),
+        crate::leaves::SIZE_HELP.to_owned(),
     )
 }
 

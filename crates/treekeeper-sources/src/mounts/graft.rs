@@ -13,8 +13,8 @@ use treekeeper_treefile::{Diagnostic, GitFilterOutput};
 
 use super::{DIAGNOSTICS_MAX, DeclaredMount, MountedFile};
 use super::{refusal, strays};
-use crate::layer::refusal::Limit;
-use crate::layer::{LayerLimits, leaves};
+use crate::refusal::Limit;
+use crate::{LayerLimits, leaves};
 
 /// The maximum number of warnings per mount that plans and syncs print; `validate` prints the others too.
 const PLAN_WARNINGS_MAX: usize = 10;

@@ -5,7 +5,7 @@ use treekeeper_model::printable;
 use treekeeper_treefile::Diagnostic;
 
 use super::DeclaredMount;
-use crate::layer::EncryptedFiles;
+use crate::EncryptedFiles;
 
 /// Returns whether a file is in a subdirectory, and has a name that Spring reads for every service.
 pub(super) fn is_shared_by_name(path: &str) -> bool {

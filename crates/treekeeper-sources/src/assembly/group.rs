@@ -9,15 +9,15 @@ use treekeeper_model::{
 use treekeeper_treefile::GitFilterOutput;
 use treekeeper_treefile::budget::Budget;
 
-use crate::layer::mounts::{DeclaredMount, MountedFile, mount_within, plan_warnings, strays};
-use crate::layer::{LayerLimits, Vault};
+use crate::mounts::{DeclaredMount, MountedFile, mount_within, plan_warnings, strays};
+use crate::{LayerLimits, Vault};
 
 /// The files of one mount that a commit changes, excluding the files that the mount skips.
 #[derive(Default)]
 pub struct MountEdit {
     /// The files of the previous commit that are deleted or rewritten.
     pub removed: Vec<String>,
-    /// The new and rewritten files, which have passed [`crate::layer::select`].
+    /// The new and rewritten files, which have passed [`crate::select`].
     pub written: Vec<MountedFile>,
 }
 

@@ -9,7 +9,7 @@ use treekeeper_model::{
 };
 
 use super::merge::{self, BASE, Origin};
-use crate::layer::{Rules, vault};
+use crate::{Rules, vault};
 
 /// A tree file or a mount, before and after a commit.
 pub(super) struct Source {

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use treekeeper_treefile::ParseLimits;
 
-use crate::layer::{LayerLimits, Rules};
+use crate::{LayerLimits, Rules};
 
 /// Contents of lines: valid, odd and invalid ones.
 const LINES: [&str; 40] = [

@@ -10,7 +10,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid};
 use treekeeper_plan::{Change, DiffOptions, Plan, diff};
-use treekeeper_sources::layer::{self, DeclaredMount, LayerLimits, MountedFile, Rules, export_files};
+use treekeeper_sources::{self as layer, DeclaredMount, LayerLimits, MountedFile, Rules, export_files};
 
 /// Data by the path of their znode, from the mount on.
 type Bytes = BTreeMap<String, Vec<u8>>;

@@ -152,7 +152,6 @@ fn followed(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layer;
 
     fn warned(files: &[(&str, &str)]) -> String {
         let files: Vec<_> = files
@@ -165,7 +164,7 @@ mod tests {
             })
             .collect();
         let rules = Rules::default();
-        let (desired, diagnostics) = layer::read(&files, &rules);
+        let (desired, diagnostics) = crate::read(&files, &rules);
         assert!(diagnostics.is_empty(), "{}", diagnostics[0].message);
         let found = dangling_links(&files, &desired.unwrap(), &rules);
         let line = |found: &Diagnostic| {

@@ -12,7 +12,7 @@ use treekeeper_treefile::Diagnostic;
 use super::is_own_name;
 use super::names;
 use super::{DeclaredMount, Kind, MountEntry, refusal};
-use crate::layer::EncryptedFiles;
+use crate::EncryptedFiles;
 
 /// The extensions of the formats that the `leaves` layout reads.
 const EXTENSIONS: [&str; 4] = ["yaml", "yml", "json", "properties"];

@@ -6,7 +6,7 @@ use treekeeper_model::{LiveTree, NodeId, check_name};
 use treekeeper_treefile::LeftOut;
 
 use super::profiles::activation;
-use crate::layer::LayerLimits;
+use crate::LayerLimits;
 
 /// A live subtree as a `leaves` file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use treekeeper_model::{DesiredTree, Layout, NAMED_REVIEW_MAX, ZnodePath, listed,
 use treekeeper_treefile::Diagnostic;
 
 use super::DeclaredMount;
-use crate::layer::leaves::{property_name, uniform};
+use crate::leaves::{property_name, uniform};
 
 /// The last parts of names that are taken for profiles even if no shared file or mount names them.
 const USUAL_PROFILES: [&str; 12] = [

@@ -1,0 +1,6 @@
+//! The integration tests of the sources: conformance cases, and laws over random input.
+
+mod canonical;
+mod conformance;
+mod layouts;
+mod roundtrip;

@@ -5,7 +5,6 @@
 
 pub mod access;
 pub mod action;
-pub mod convergence;
 pub mod exchange;
 pub mod gate;
 pub mod intervention;

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use treekeeper_convergence::rollout::Parallel;
 use treekeeper_model::{ZnodePath, printable, quoted};
 use treekeeper_secrets::SecretNames;
-use treekeeper_sync::convergence::rollout::Parallel;
 
 use super::agent_file::FileSettings;
 use super::zkdeployment;

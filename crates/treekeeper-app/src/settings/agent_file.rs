@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_convergence::Failed;
+use treekeeper_convergence::rendering::{Format, Template};
 use treekeeper_model::{Problem, ZnodePath, printable, quoted};
-use treekeeper_sync::convergence::Failed;
-use treekeeper_sync::convergence::rendering::{Format, Template};
 
 use crate::config::{FileKeys, FormatKey};
 use crate::files::file_error::FileError;

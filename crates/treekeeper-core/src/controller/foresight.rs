@@ -4,8 +4,8 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_convergence::agent::first;
 use treekeeper_model::Intent;
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{Mode, Receipt};
 use treekeeper_sync::remedies::Command;
 

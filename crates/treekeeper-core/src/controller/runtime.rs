@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Problem};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Moment;
 

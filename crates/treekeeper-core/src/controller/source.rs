@@ -4,8 +4,8 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Revision, whole_seconds};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
 
 use super::promoter::Promoter;

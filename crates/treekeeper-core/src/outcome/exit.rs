@@ -1,8 +1,8 @@
 //! The exit codes of all commands, and their mapping from outcomes.
 
+use treekeeper_convergence::monitor::Level;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_sync::convergence::monitor::Level;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::intervention::{Ending, Refusal};
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};

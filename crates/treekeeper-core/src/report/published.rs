@@ -136,7 +136,7 @@ impl Published {
 #[cfg(test)]
 mod tests {
 
-    use treekeeper_sync::convergence::monitor;
+    use treekeeper_convergence::monitor;
 
     use super::*;
 

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::process::Process;
 use treekeeper_app::program::{ProgramError, inherited};
+use treekeeper_convergence::Failed;
 use treekeeper_secrets::SecretNames;
-use treekeeper_sync::convergence::Failed;
 
 use super::leftover;
 use super::output::{OUTPUT, Output};

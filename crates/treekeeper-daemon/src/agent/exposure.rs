@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use treekeeper_app::settings::agent_file::FileSettings;
-use treekeeper_sync::convergence::Failed;
+use treekeeper_convergence::Failed;
 
 use super::files::Rendered;
 use super::sources::Sources;

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_app::files::private_file::replace;
 use treekeeper_app::settings::agent_file::FileSettings;
+use treekeeper_convergence::Failed;
+use treekeeper_convergence::content::Subtree;
+use treekeeper_convergence::rendering::render;
 use treekeeper_model::printable;
-use treekeeper_sync::convergence::Failed;
-use treekeeper_sync::convergence::content::Subtree;
-use treekeeper_sync::convergence::rendering::render;
 
 use super::destination::Destination;
 use super::sources::Sources;

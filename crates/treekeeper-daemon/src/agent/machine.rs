@@ -7,12 +7,12 @@ use treekeeper_app::engine::intervene_on;
 use treekeeper_app::operate::audit;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::{Session, ZkError};
+use treekeeper_convergence::agent::{Machine, Note, Rules, WaitOutcome, Watch};
+use treekeeper_convergence::restore::SeenWrites;
+use treekeeper_convergence::{Convergence, Failed};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::{ClusterVersion, DataVersion, Problem, Value};
-use treekeeper_sync::convergence::restore::SeenWrites;
-use treekeeper_sync::convergence::{Convergence, Failed};
-use treekeeper_sync::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::Timestamp;
 

@@ -30,8 +30,8 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::zk::SessionOptions;
+use treekeeper_convergence::agent::{self, Halt, Rules};
 use treekeeper_model::{Problem, ZnodePath, printable};
-use treekeeper_sync::exchange::agent::{self, Halt, Rules};
 
 pub use preflight::{Preview, check, check_without_writing, preview};
 pub use repair::wrong_file;

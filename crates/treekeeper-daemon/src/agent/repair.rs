@@ -8,10 +8,10 @@ use treekeeper_app::progress::NOTE;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_app::zk::{Session, ZkError};
+use treekeeper_convergence::agent::Watch;
+use treekeeper_convergence::{Convergence, Failed};
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::{DataVersion, Value};
-use treekeeper_sync::convergence::{Convergence, Failed};
-use treekeeper_sync::exchange::agent::Watch;
 use treekeeper_sync::exchange::{Client, Found};
 
 use super::command;

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
+use treekeeper_convergence::Failed;
 use treekeeper_model::{ClusterVersion, Value, write_json};
-use treekeeper_sync::convergence::Failed;
 
 use super::command::{self, CommandSpec, GRACE};
 use super::files::{self, Rendered};

@@ -6,11 +6,11 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
+use treekeeper_convergence::agent::{Agent, Halt, Machine, Note, Rules, WaitOutcome, first};
+use treekeeper_convergence::restore::SeenWrites;
+use treekeeper_convergence::rollout::Parallel;
+use treekeeper_convergence::{Convergence, Failed, WAITING, status_word};
 use treekeeper_model::{DataVersion, Value, ZnodePath, write_json};
-use treekeeper_sync::convergence::restore::SeenWrites;
-use treekeeper_sync::convergence::rollout::Parallel;
-use treekeeper_sync::convergence::{Convergence, Failed, WAITING, status_word};
-use treekeeper_sync::exchange::agent::{Agent, Halt, Machine, Note, Rules, WaitOutcome, first};
 use treekeeper_sync::intervention::Command;
 use treekeeper_sync::operation::Timestamp;
 

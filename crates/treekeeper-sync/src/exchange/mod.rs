@@ -7,8 +7,6 @@
 //! The protocols of agents and daemons are `async` functions over a [`Client`], so that the compiler writes their
 //! state machines. They need no runtime.
 
-pub mod agent;
-mod agent_locks;
 mod audit;
 mod barrier;
 mod cache;
@@ -17,7 +15,6 @@ mod client;
 mod cluster;
 mod departure;
 mod fault;
-mod host_node;
 mod last_reading;
 mod links;
 mod lock;
@@ -29,9 +26,7 @@ mod prepare;
 mod read;
 mod release;
 mod replica;
-mod roster;
 mod server_check;
-mod slots;
 mod turn;
 mod write_once;
 
@@ -45,7 +40,6 @@ pub use client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 pub use cluster::{ReadCluster, hosts_node};
 pub use departure::AwaitLockExpiry;
 pub use fault::Fault;
-pub use host_node::{is_asked_for, read_carried, watch_hosts};
 pub use last_reading::LastReading;
 pub use links::{FollowLinks, LinkCache};
 pub use lock::{Acquire, LockTimeouts};
@@ -59,9 +53,7 @@ pub use read::{
 };
 pub use release::Release;
 pub use replica::{Elected, Replica};
-pub use roster::{RosterUpdate, forget_host, free_role_of, leave_rollout, remember_host};
 pub use server_check::ServerCheck;
-pub use slots::free_slots_of;
 pub use write_once::WriteOnce;
 
 use crate::operation::Scope;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::{Event, Role};
 

@@ -25,10 +25,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join3;
+use treekeeper_convergence::agent::first;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_sync::exchange::Replica;
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join3};
+use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, utc, whole_seconds};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Work;
 

@@ -4,9 +4,9 @@ use std::future::pending;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
+use treekeeper_convergence::agent::first;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, Problem, Revision};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
 use treekeeper_sync::reconciler::{Ending, Event, Moment};
 use treekeeper_sync::remedies::Command;

@@ -3,10 +3,10 @@
 use std::future::pending;
 use std::sync::Arc;
 
+use treekeeper_convergence::agent::first;
 use treekeeper_model::Problem;
 use treekeeper_sync::exchange::Client as _;
 use treekeeper_sync::exchange::Replica;
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::reconciler::{Ending, Event, HealScope, Work};
 

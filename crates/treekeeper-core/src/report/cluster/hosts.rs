@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_convergence::rollout::{self, RolloutCondition};
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry, named_canaries};
 use treekeeper_model::{Phrase, counted, printable, whole_seconds};
-use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::report::output::table::table;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_sync::convergence::monitor::{self, Finding, Level};
+use treekeeper_convergence::monitor::{self, Finding, Level};
 
 use crate::outcome::OutcomeWord;
 use crate::report::reply::Reply;

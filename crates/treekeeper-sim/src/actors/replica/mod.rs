@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use treekeeper_convergence::agent::first;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::daemon::{Controls, Daemon, Settings};
 use treekeeper_core::controller::signal::Signal;
@@ -21,7 +22,6 @@ use treekeeper_core::notification::Outbox;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Failure, OnDrift, Revision};
-use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::reconciler::Schedule;
 
 use self::process::Process;

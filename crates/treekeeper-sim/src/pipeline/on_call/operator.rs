@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use treekeeper_convergence::roster::remember_host;
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _};
 use treekeeper_core::promotion::{LedgerChange, VerdictState};
@@ -15,7 +16,6 @@ use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::action::{Action, Override, Overrides, PauseBody, Step, StepKind, SyncBody};
-use treekeeper_sync::exchange::remember_host;
 use treekeeper_sync::gate::Blame;
 use treekeeper_sync::intervention::Command;
 

@@ -10,18 +10,18 @@ use treekeeper_model::cluster::{
 use treekeeper_model::{
     ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
 };
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::Scope;
 
 use super::machine::{Machine, SessionError, WaitOutcome, Watch};
 use super::presence::ServerClock;
 use super::state::{Agent, Halt, OrHalt, POLL_INTERVAL, any, first};
-use crate::convergence::rollout::{self, Canary, Parallel, RolloutProgress};
-use crate::convergence::slot::Holder;
-use crate::convergence::{DEPLOYING, HostRecord, WAITING};
-use crate::exchange::Client;
-use crate::exchange::agent_locks::{self, AgentLock, Position};
-use crate::exchange::roster::entry_path;
-use crate::exchange::slots::{Slot, free_slots_of};
-use crate::operation::Scope;
+use crate::agent_locks::{self, AgentLock, Position};
+use crate::rollout::{self, Canary, Parallel, RolloutProgress};
+use crate::roster::entry_path;
+use crate::slot::Holder;
+use crate::slots::{Slot, free_slots_of};
+use crate::{DEPLOYING, HostRecord, WAITING};
 
 /// The locks and slots held during a deploy. All hosts acquire them in this order, which prevents deadlock.
 #[derive(Default)]

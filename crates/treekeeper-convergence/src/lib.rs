@@ -1,14 +1,22 @@
 //! An agent's decisions: when `/hosts` names another version than the host runs, the agent deploys that version.
 //!
-//! Nothing here runs a command or contacts a server. This module also builds the agent's record of its host. Old
-//! agents, syncers and monitors read that record, so it keeps zc.zkdeployment's names.
+//! This crate is pure: it runs no command, and knows nothing of git or the daemon. It also builds the agent's record of
+//! its host. Old agents, syncers and monitors read that record, so it keeps zc.zkdeployment's names.
+//!
+//! Start with [`Convergence`], which returns the next [`AgentStep`]. [`agent`] is the protocol around it, [`rollout`]
+//! decides when it is a host's turn, and [`rendering`] produces the files that an agent writes.
 
+pub mod agent;
+pub mod agent_locks;
 pub mod content;
+pub mod host_node;
 pub mod monitor;
 pub mod rendering;
 pub mod restore;
 pub mod rollout;
+pub mod roster;
 pub mod slot;
+pub mod slots;
 
 use jiff::Timestamp;
 use monitor::Status;
@@ -16,7 +24,7 @@ use treekeeper_model::cluster::{CarriedVersion, HostsNode};
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Text, Value, encode, printable};
 use treekeeper_secrets::masked_text;
 
-use crate::convergence::restore::SeenWrites;
+use crate::restore::SeenWrites;
 
 /// The status while a deploy has to wait: nothing of the version is there yet.
 pub const WAITING: &str = "waiting";

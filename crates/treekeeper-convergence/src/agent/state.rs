@@ -8,7 +8,7 @@ use std::time::Duration;
 use treekeeper_model::{Revision, ZnodePath};
 
 use super::machine::{Machine, Note, SessionError};
-use crate::convergence::{Convergence, HostRecord};
+use crate::{Convergence, HostRecord};
 
 /// The interval at which a waiting agent polls, even if no watch has fired.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(30);

@@ -4,7 +4,7 @@ use treekeeper_model::links::{KnownZnodes, LinkError};
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
 
 use super::*;
-use crate::convergence::content::{Subtree, linked, property_links};
+use crate::content::{Subtree, linked, property_links};
 
 /// Returns a tree of znodes, each a path and its data; those of sessions begin with `~`, and `¿` is an invalid byte.
 fn tree(nodes: &[(&str, &str)]) -> LiveTree {

@@ -7,8 +7,8 @@ use treekeeper_model::{ClusterVersion, DataVersion, Value};
 use super::machine::{Machine, Note, SessionError};
 use super::state::{Agent, Halt, OrHalt, first};
 use super::turn::Turn;
-use crate::convergence::{DEPLOYING, Failed, says_deploying};
-use crate::exchange::host_node::is_asked_for;
+use crate::host_node::is_asked_for;
+use crate::{DEPLOYING, Failed, says_deploying};
 
 /// The outcome of a deploy or of one attempt.
 enum Ended {

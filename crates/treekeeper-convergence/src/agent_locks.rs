@@ -4,10 +4,11 @@
 use serde::{Deserialize, Serialize};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
+use treekeeper_sync::exchange::{
+    Client, Found, Kind, Mode, TRIES_MAX, ZkReply, contended, creation, refusal,
+};
 
-use super::client::{Client, TRIES_MAX, contended, creation, refusal};
 use super::host_node::owns;
-use super::{Found, Kind, Mode, ZkReply};
 
 /// The prefix of a lock's slot directory; the name of the lock's queue begins with a comma. The slot is a persistent
 /// znode that names the deploying host and a time limit, so that the lock outlives the host's session.

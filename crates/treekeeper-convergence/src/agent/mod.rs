@@ -15,10 +15,10 @@ use std::time::Duration;
 use state::{OrHalt, POLL_INTERVAL, any};
 use treekeeper_model::cluster::{HOLDING, HostsNode};
 use treekeeper_model::{DataVersion, Value};
+use treekeeper_sync::exchange::Client;
 
-use super::Client;
 use super::host_node::{read_carried, watch_hosts};
-use crate::convergence::{AgentStep, Rest, WAITING};
+use crate::{AgentStep, Rest, WAITING};
 
 pub use machine::{Machine, Note, Rules, SessionError, WaitOutcome, Watch};
 pub use state::{Agent, Halt, first};

@@ -3,10 +3,10 @@
 
 use treekeeper_model::cluster::{CarriedVersion, HostsNode, STATE_PATH, StateReading};
 use treekeeper_model::{DataVersion, Properties, ZnodePath, Zxid, decode};
-
-use super::client::{Client, TRIES_MAX, contended, refusal};
-use super::{Fault, Found, Kind, Mode, ZkReply, ZkRequest, hosts_node};
-use crate::operation::OpFault;
+use treekeeper_sync::exchange::{
+    Client, Fault, Found, Kind, Mode, TRIES_MAX, ZkReply, ZkRequest, contended, hosts_node, refusal,
+};
+use treekeeper_sync::operation::OpFault;
 
 /// The result of claiming a host's node.
 #[derive(Debug)]

@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use treekeeper_model::ZnodePath;
 use treekeeper_model::cluster::{OWN_PATH, SLOTS_PATH};
+use treekeeper_sync::exchange::{
+    Client, Found, Kind, Mode, Multi, ReadNode, TRIES_MAX, ZkReply, ZkRequest, contended, create_directory,
+    creation, refusal,
+};
+use treekeeper_sync::operation::{Op, OpFault, Scope};
 
-use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
-use super::own_node::create_directory;
-use super::{Found, Kind, Mode, Multi, ZkReply, ZkRequest, agent_locks};
-use crate::convergence::slot::{self, Held, Holder};
-use crate::operation::{Op, OpFault, Scope};
+use super::agent_locks;
+use crate::slot::{self, Held, Holder};
 
 /// How long a host waits if others take every slot that is freed.
 const CROWD_PAUSE: Duration = Duration::from_millis(100);

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use treekeeper_model::cluster::INITIAL_VERSION;
 use treekeeper_model::{ClusterVersion, DataVersion, Value, printable};
+use treekeeper_sync::exchange::{Client, Fault};
+use treekeeper_sync::operation::OpFault;
 
 use super::machine::{Machine, Note};
 use super::state::{Agent, Halt, OrHalt, POLL_INTERVAL, first};
-use crate::exchange::host_node::{Claim, claim_host, watch_hosts};
-use crate::exchange::{Client, Fault};
-use crate::operation::OpFault;
+use crate::host_node::{Claim, claim_host, watch_hosts};
 
 /// The polling interval for another session's release of the host's znode, and for the end of our session during a
 /// deploy.

@@ -4,12 +4,13 @@
 
 use treekeeper_model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
 use treekeeper_model::{DataVersion, ZnodePath};
+use treekeeper_sync::exchange::{
+    Client, Kind, Mode, Multi, ReadNode, TRIES_MAX, ZkReply, ZkRequest, contended, create_directory,
+    creation, refusal, update_own,
+};
+use treekeeper_sync::operation::{Op, OpFault};
 
 use super::agent_locks::AgentLock;
-use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
-use super::own_node::{create_directory, update_own};
-use super::{Kind, Mode, Multi, ZkReply, ZkRequest};
-use crate::operation::{Op, OpFault};
 
 /// The result of a change to a host's entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

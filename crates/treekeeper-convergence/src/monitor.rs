@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, printable, utc};
-
-use crate::gate::HostConvergence;
+use treekeeper_sync::gate::HostConvergence;
 
 /// The severity; the number is the exit code for monitoring systems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use treekeeper_model::{DataVersion, Value, ZnodePath};
+use treekeeper_sync::exchange::Client;
 
-use crate::convergence::restore::SeenWrites;
-use crate::convergence::rollout::Parallel;
-use crate::convergence::{Convergence, Failed};
-use crate::exchange::Client;
+use crate::restore::SeenWrites;
+use crate::rollout::Parallel;
+use crate::{Convergence, Failed};
 
 /// The settings of an agent that its protocol depends on.
 #[derive(Clone, Debug)]

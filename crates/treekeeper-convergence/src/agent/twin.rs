@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use treekeeper_model::cluster::{Deploying, LastDeploy, RosterEntry};
 use treekeeper_model::{ClusterVersion, DataVersion, Revision, utc};
+use treekeeper_sync::exchange::Client;
 
 use super::machine::{Machine, SessionError};
 use super::state::{Agent, Halt, OrHalt};
-use crate::convergence::slot::{self, Holder};
-use crate::exchange::Client;
-use crate::exchange::agent_locks::AgentLock;
-use crate::exchange::roster::{entry_path, remember_host};
+use crate::agent_locks::AgentLock;
+use crate::roster::{entry_path, remember_host};
+use crate::slot::{self, Holder};
 
 impl<M: Machine> Agent<M> {
     /// Writes to the roster that this host is in service and deploys nothing now. A failure is only logged.

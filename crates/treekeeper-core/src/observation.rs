@@ -14,9 +14,9 @@ use treekeeper_model::pauses::Pauses;
 use treekeeper_model::rewind::Rewind;
 use treekeeper_model::safeguards::{RecordedSafeguard, SafeguardRecord, Safeguards};
 use treekeeper_model::{Observed, RecordFault};
+use treekeeper_reconciler::{Heals, StoredHeals};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::HeldDrift;
-use treekeeper_sync::reconciler::{Heals, StoredHeals};
 
 use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
 

@@ -10,9 +10,9 @@ use std::rc::Rc;
 use memkeeper::database::Write;
 use treekeeper_model::cluster::{HEALS_PATH, HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
 use treekeeper_model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
+use treekeeper_reconciler::election::LEADER_PATH;
 use treekeeper_sync::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
 use treekeeper_sync::operation::{Op, OpFault, Transaction};
-use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::planted::DAMAGED;
 

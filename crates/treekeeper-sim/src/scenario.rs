@@ -8,9 +8,9 @@ use treekeeper_core::admission::ServiceRules;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Bump, OnDrift};
+use treekeeper_reconciler::{Drift, Schedule, Syncing};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::HostRules;
-use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, Ask, ClusterSettings, Daemons, Fleet, Scene, Setting};
 use crate::checker::{Checker, DataRules, Ending, Limits};

@@ -9,5 +9,4 @@ pub mod exchange;
 pub mod gate;
 pub mod intervention;
 pub mod operation;
-pub mod reconciler;
 pub mod remedies;

@@ -1,8 +1,8 @@
 //! Retires the daemon of a cluster, so that the status stops reporting it as down.
 
 use treekeeper_model::Problem;
+use treekeeper_reconciler::election::LEADER_PATH;
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::zk::Session;
 

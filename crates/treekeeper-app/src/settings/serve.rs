@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::Remedy;
+use treekeeper_reconciler::Schedule;
 use treekeeper_sync::access::Tokens;
-use treekeeper_sync::reconciler::Schedule;
 
 use super::tokens;
 use crate::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
@@ -179,7 +179,7 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_sync::reconciler::Syncing;
+    use treekeeper_reconciler::Syncing;
 
     use super::*;
 

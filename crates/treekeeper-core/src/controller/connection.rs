@@ -12,11 +12,11 @@ use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::problem::SessionError;
 use treekeeper_model::{Observed, Problem, ZnodePath};
 use treekeeper_plan::Plan;
+use treekeeper_reconciler::LOGOUTS_PATH;
+use treekeeper_reconciler::election::LEADER_PATH;
+use treekeeper_reconciler::requests::{ABORT, REQUESTS_PATH};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Denial, Depth, Timestamp};
-use treekeeper_sync::reconciler::LOGOUTS_PATH;
-use treekeeper_sync::reconciler::election::LEADER_PATH;
-use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH};
 
 use super::runtime::Runtime;
 use super::signal::Signal;

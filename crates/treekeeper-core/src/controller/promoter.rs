@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use treekeeper_model::{Observed, Problem, Revision};
+use treekeeper_reconciler::Moment;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::Moment;
 
 use super::changes::{Changes, Topic};
 use super::connection::ClusterClient;

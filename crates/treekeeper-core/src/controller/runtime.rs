@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Problem};
+use treekeeper_reconciler::Moment;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::Moment;
 
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);

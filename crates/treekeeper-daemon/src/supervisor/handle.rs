@@ -16,10 +16,10 @@ use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
 use treekeeper_model::{Problem, ZnodePath, whole_seconds};
+use treekeeper_reconciler::Schedule;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::Schedule;
 
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use treekeeper_app::zk::{Session, SessionOptions, ZkError};
+use treekeeper_reconciler::LOGOUTS_PATH;
 use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::LOGOUTS_PATH;
 
 /// The most logouts that are kept; those that expire first are dropped.
 const LOGOUTS_MAX: usize = 10_000;

@@ -7,8 +7,8 @@ use treekeeper_core::report::summary;
 use treekeeper_core::status::drift::Drift;
 use treekeeper_core::status::{Attempt, ClusterStatus, Kind};
 use treekeeper_model::listed;
+use treekeeper_reconciler::Role;
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::reconciler::Role;
 use treekeeper_sync::remedies::Command;
 
 use super::journal::{Note, sentence};

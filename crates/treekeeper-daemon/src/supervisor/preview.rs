@@ -14,12 +14,12 @@ use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Phrase, Problem, Revision, hex, phrase};
+use treekeeper_reconciler::{Drift, Syncing};
 use treekeeper_sync::action::{
     Action, ActionKind, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,
 };
 use treekeeper_sync::gate::{Absence, Blocker};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::{Drift, Syncing};
 use treekeeper_sync::remedies::SyncCommand;
 
 use super::Cluster;

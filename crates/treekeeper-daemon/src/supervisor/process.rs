@@ -15,9 +15,9 @@ use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::ZnodePath;
+use treekeeper_reconciler::Ending;
+use treekeeper_reconciler::election::RELEASE;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::Ending;
-use treekeeper_sync::reconciler::election::RELEASE;
 
 use super::handle::Snapshot;
 use super::journal::{Journal, Note};

@@ -14,7 +14,7 @@ use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_model::{Problem, Revision};
-use treekeeper_sync::reconciler::Schedule;
+use treekeeper_reconciler::Schedule;
 
 /// The connections to the clusters of a fleet, by name.
 pub type Peers = Arc<BTreeMap<String, SessionOptions>>;

@@ -16,8 +16,8 @@ use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_model::OnDrift;
+use treekeeper_reconciler::{Drift, Schedule, Syncing};
 use treekeeper_sync::gate::Expected;
-use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, ClusterSettings, Daemons, Fleet, Plain, Scene, Setting};
 use crate::checker::{Checker, Limits, Promotion, StageRules, Who};

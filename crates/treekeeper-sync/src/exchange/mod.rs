@@ -25,7 +25,6 @@ mod pipeline;
 mod prepare;
 mod read;
 mod release;
-mod replica;
 mod server_check;
 mod turn;
 mod write_once;
@@ -52,7 +51,6 @@ pub use read::{
     Answer as ReadAnswer, Batch, Expected, ReadKind, ReadLimits, ReadMethod, SLOW_ROUND_TRIP, TreeReader,
 };
 pub use release::Release;
-pub use replica::{Elected, Replica};
 pub use server_check::ServerCheck;
 pub use write_once::WriteOnce;
 

@@ -15,12 +15,12 @@ use treekeeper_core::status::ClusterStatus;
 use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::pauses::Hold;
+use treekeeper_reconciler::requests::action_name;
+use treekeeper_reconciler::{Drift, Schedule, Syncing};
 use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, PauseBody, PauseEnd, ResumeBody, RollbackBody, SyncBody,
 };
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::requests::action_name;
-use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};

@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_core::notification::{Event, Until};
+use treekeeper_reconciler::{Drift, Schedule, Syncing};
 use treekeeper_sync::action::Role;
-use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use super::auth::SecretPlace;
 use crate::duration::seconds;

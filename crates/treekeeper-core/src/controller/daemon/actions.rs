@@ -3,11 +3,12 @@
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Failure, Problem, Revision, Zxid};
+use treekeeper_reconciler::HealScope;
+use treekeeper_reconciler::replica::Replica;
+use treekeeper_reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
-use treekeeper_sync::exchange::{Client, Replica, create_own};
+use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::{Depth, Outcome, Timestamp};
-use treekeeper_sync::reconciler::HealScope;
-use treekeeper_sync::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_sync::remedies::Command;
 
 use super::drift::HealMode;

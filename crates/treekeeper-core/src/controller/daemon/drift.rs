@@ -8,10 +8,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{OnDrift, Problem, ZnodePath};
 use treekeeper_plan::acls::AclChange;
 use treekeeper_plan::{Change, Plan, SpareReason};
+use treekeeper_reconciler::{self as reconciler, Ending, Event, HealScope};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};
-use treekeeper_sync::reconciler::{self, Ending, Event, HealScope};
 
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};
 use super::{Daemon, Notice};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
+use treekeeper_reconciler::{Event, Role};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::{Event, Role};
 
 use super::process::{CancelOf, ConnectionOf, Process};
 use super::{Daemon, Notice};

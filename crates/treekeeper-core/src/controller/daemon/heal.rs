@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_plan::{Change, DriftFingerprint, Plan};
+use treekeeper_reconciler::{Event, HealScope, Heals};
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
-use treekeeper_sync::reconciler::{Event, HealScope, Heals};
 
 use super::UNWATCHED_PAUSE;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};

@@ -28,9 +28,9 @@ use futures_util::future::join3;
 use treekeeper_convergence::agent::first;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
-use treekeeper_sync::exchange::Replica;
+use treekeeper_reconciler::replica::Replica;
+use treekeeper_reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 
 use self::actions::QueueEntry;
 use self::following::FleetSubscription;

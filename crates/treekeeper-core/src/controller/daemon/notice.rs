@@ -1,8 +1,8 @@
 //! The events that a daemon logs.
 
 use treekeeper_model::{Problem, Revision};
+use treekeeper_reconciler::Role;
 use treekeeper_sync::operation::{Event, Receipt};
-use treekeeper_sync::reconciler::Role;
 
 use crate::promotion::{Verdict, Wait};
 use crate::report::audit::AuditEntry;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use futures_util::future::{join, join3};
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, utc, whole_seconds};
+use treekeeper_reconciler::Work;
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::Work;
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
 use super::publisher::{PublicationId, Reader, StatusPublisher};

@@ -7,8 +7,8 @@ use futures_util::{FutureExt, StreamExt};
 use treekeeper_convergence::agent::first;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, Problem, Revision};
+use treekeeper_reconciler::{Ending, Event, Moment};
 use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
-use treekeeper_sync::reconciler::{Ending, Event, Moment};
 use treekeeper_sync::remedies::Command;
 
 use super::process::{CancelOf, ConnectionOf, Process, Progress};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::{Problem, Revision, ZnodePath};
+use treekeeper_reconciler::{Ending, Role, Schedule, Work};
 use treekeeper_sync::operation::Receipt;
-use treekeeper_sync::reconciler::{Ending, Role, Schedule, Work};
 
 use super::notice::Notice;
 use super::refresh::Refreshes;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::SignedDuration;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Observed, ZnodePath};
-use treekeeper_sync::reconciler::Syncing;
+use treekeeper_reconciler::Syncing;
 
 use super::process::{Process, Settings};
 use crate::controller::runtime::Runtime;

@@ -6,11 +6,11 @@ use futures_util::future::join;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Failure, Problem, Zxid, utc};
-use treekeeper_sync::exchange::Found;
-use treekeeper_sync::exchange::{Client, Elected};
+use treekeeper_reconciler::replica::Elected;
+use treekeeper_reconciler::requests::Request;
+use treekeeper_reconciler::{Event, Holds, Moment, Role};
+use treekeeper_sync::exchange::{Client, Found};
 use treekeeper_sync::operation::Timestamp;
-use treekeeper_sync::reconciler::requests::Request;
-use treekeeper_sync::reconciler::{Event, Holds, Moment, Role};
 
 use super::actions::{QueueEntry, aborted};
 use super::process::{Process, Progress, SessionOf};

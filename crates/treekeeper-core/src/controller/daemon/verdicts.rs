@@ -1,6 +1,6 @@
 //! The daemon's reaction to the observed verdicts: it logs a new one, and wakes the watcher.
 
-use treekeeper_sync::reconciler::{Event, Role};
+use treekeeper_reconciler::{Event, Role};
 
 use super::process::Process;
 use super::{Daemon, Notice};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use treekeeper_convergence::agent::first;
 use treekeeper_model::Problem;
+use treekeeper_reconciler::replica::Replica;
+use treekeeper_reconciler::{Ending, Event, HealScope, Work};
 use treekeeper_sync::exchange::Client as _;
-use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::operation::{Mode, Timestamp};
-use treekeeper_sync::reconciler::{Ending, Event, HealScope, Work};
 
 use super::drift::HealMode;
 use super::observer::Observer;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
+use treekeeper_reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 use treekeeper_sync::exchange::{ReadNode, append_audit, read_audit};
-use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 
 use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;

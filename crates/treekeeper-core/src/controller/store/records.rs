@@ -9,8 +9,8 @@ use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::{Observed, Problem, RecordFault};
+use treekeeper_reconciler::election::LEADER_PATH;
 use treekeeper_sync::exchange::{Found, ReadNode};
-use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::controller::connection::ClusterClient;
 use crate::observation::{DaemonPresence, Records};

@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use treekeeper_model::reindex::Reindex;
-use treekeeper_sync::reconciler::Moment;
+use treekeeper_reconciler::Moment;
 
 use crate::controller::runtime::Runtime;
 

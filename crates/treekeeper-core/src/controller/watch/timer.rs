@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use treekeeper_sync::reconciler::Moment;
+use treekeeper_reconciler::Moment;
 
 use super::count_timer::CountTimer;
 use crate::controller::runtime::Runtime;

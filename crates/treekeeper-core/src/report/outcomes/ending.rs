@@ -6,10 +6,10 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Remedy, Retry};
 use treekeeper_model::{Allowed, Phrase, Revision};
 use treekeeper_plan::saved::StaleItem;
+use treekeeper_reconciler as reconciler;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
-use treekeeper_sync::reconciler;
 
 use super::check::ServerCheck;
 use super::follow_up;

@@ -2,8 +2,8 @@
 
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
+use treekeeper_reconciler::election::RELEASE;
 use treekeeper_sync::action::{Action, RollbackBody, SyncBody};
-use treekeeper_sync::reconciler::election::RELEASE;
 use treekeeper_sync::remedies::{Command, sentences};
 
 use crate::outcome::OutcomeWord;

@@ -22,7 +22,7 @@ use treekeeper_core::notification::Outbox;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Failure, OnDrift, Revision};
-use treekeeper_sync::reconciler::Schedule;
+use treekeeper_reconciler::Schedule;
 
 use self::process::Process;
 use super::Scene;

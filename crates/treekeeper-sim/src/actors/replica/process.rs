@@ -17,9 +17,9 @@ use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_core::status::{ClusterStatus, Condition, Kind, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
+use treekeeper_reconciler::election::RELEASE;
+use treekeeper_reconciler::{Role, Work};
 use treekeeper_sync::operation::{Outcome, Timestamp};
-use treekeeper_sync::reconciler::election::RELEASE;
-use treekeeper_sync::reconciler::{Role, Work};
 
 use super::Fleet;
 use super::service::Service;

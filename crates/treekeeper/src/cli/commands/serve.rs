@@ -14,7 +14,7 @@ use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_model::Problem;
-use treekeeper_sync::reconciler::{Drift, Syncing};
+use treekeeper_reconciler::{Drift, Syncing};
 
 use crate::cli::daemon_log::DaemonLog;
 use crate::cli::flags::{OnDriftArgs, choice};

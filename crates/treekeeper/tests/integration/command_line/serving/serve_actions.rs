@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 use serde_json::{Value, json};
-use treekeeper_sync::reconciler::election::RELEASE;
+use treekeeper_reconciler::election::RELEASE;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 

@@ -5,8 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-use crate::action::ActionRequest;
+use treekeeper_sync::action::ActionRequest;
 
 /// The parent of the requests.
 pub const REQUESTS_PATH: &str = "/treekeeper/requests";
@@ -91,9 +90,9 @@ impl Identified {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use treekeeper_sync::action::ActionKind;
 
     use super::*;
-    use crate::action::ActionKind;
 
     fn stored(kind: ActionKind, body: &Value) -> Identified {
         Identified {

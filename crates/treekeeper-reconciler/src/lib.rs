@@ -1,15 +1,18 @@
-//! The reconciler, which schedules the daemon's tasks.
+//! The reconciler, which schedules the daemon's tasks, and the znodes through which replicas share that work.
 //!
 //! The reconciler is level-triggered: an event only makes a task due. The operation that polls decides which commit to
 //! deploy from the state that it reads. The reconciler remembers no commit, so it cannot retry a commit that a newer
 //! one has replaced.
 //!
-//! There is no clock, randomness or I/O here: the time and the seed are arguments. Every result is either a task or a
-//! deadline, so no event can leave the daemon without a next step.
+//! This crate is pure: the time and the seed are arguments. It runs no task, and knows nothing of the status or stages.
+//!
+//! Start with [`Reconciler`], which takes [`Event`]s and returns either [`Work`] or a deadline, so no event can leave the
+//! daemon without a next step. [`replica`] elects the leader, and [`Heals`] limits self-healing.
 
 pub mod election;
 mod heals;
 mod pace;
+pub mod replica;
 pub mod requests;
 mod schedule;
 

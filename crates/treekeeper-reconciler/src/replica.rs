@@ -7,12 +7,11 @@ use serde_json::{Value, json};
 use treekeeper_model::cluster::HEALS_PATH;
 use treekeeper_model::lock_queue::CandidateOwner;
 use treekeeper_model::{DataVersion, printable};
+use treekeeper_sync::exchange::{Client, Found, Mode, ReadNode, Stat, create_below_own, create_own};
 
-use super::own_node::{create_below_own, create_own};
-use super::{Client, Found, Mode, ReadNode, Stat};
-use crate::reconciler::election::{self, LEADER_PATH};
-use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
-use crate::reconciler::{Heals, Moment, Role};
+use crate::election::{self, LEADER_PATH};
+use crate::requests::{POLL, REQUESTS_PATH, Request};
+use crate::{Heals, Moment, Role};
 
 /// One of a cluster's daemons.
 #[derive(Debug, Default)]

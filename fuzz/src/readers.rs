@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::promotion::Ledger;
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::backup::{PartName, read_index};
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::{Layout, Mount, Observed, SourceFile};
+use treekeeper_promotion::Ledger;
 use treekeeper_sources::{LayerLimits, leaves};
 
 /// A properties file: see [`keys`].

@@ -13,7 +13,6 @@ pub mod explain;
 pub mod notification;
 pub mod observation;
 pub mod outcome;
-pub mod promotion;
 pub mod report;
 pub mod status;
 pub mod znode_path;

@@ -14,11 +14,10 @@ use treekeeper_model::pauses::Pauses;
 use treekeeper_model::rewind::Rewind;
 use treekeeper_model::safeguards::{RecordedSafeguard, SafeguardRecord, Safeguards};
 use treekeeper_model::{Observed, RecordFault};
+use treekeeper_promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
 use treekeeper_reconciler::{Heals, StoredHeals};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::HeldDrift;
-
-use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
 
 /// A [`ClusterReading`] with the lock and the other records: everything but the managed tree.
 #[derive(Clone, Debug, PartialEq, Eq)]

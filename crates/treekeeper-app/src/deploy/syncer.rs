@@ -1,7 +1,7 @@
 //! The syncer bundles the connection options, the policy and the actor of a cluster's operations.
 
-use treekeeper_core::promotion::OnFailure;
 use treekeeper_model::safeguards::Safeguards;
+use treekeeper_promotion::OnFailure;
 use treekeeper_sync::operation::{Context, Hook, Operation, Receipt};
 
 use super::hooks::HookEnvironment;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Mirrored;
-use treekeeper_core::promotion::{Branch, Divergence};
 use treekeeper_model::{Failure, Revision};
+use treekeeper_promotion::{Branch, Divergence};
 
 use super::RepositorySource;
 use super::git_thread::GitThread;

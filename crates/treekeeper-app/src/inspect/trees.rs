@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
-use treekeeper_core::promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
+use treekeeper_promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::Rules;
 use treekeeper_sync::gate::Recurrence;

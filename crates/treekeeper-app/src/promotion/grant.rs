@@ -2,15 +2,13 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_core::promotion::{
-    ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage,
-};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
+use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
 use treekeeper_secrets::masked_reason;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;

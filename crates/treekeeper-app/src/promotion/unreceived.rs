@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_model::{Problem, Revision};
+use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
 
 use crate::engine::{ChangedFile, ClusterFiles, Effect, changes_to};
 use crate::inspect::trees::TreeReader;

@@ -9,13 +9,13 @@ use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::watch::{CheckTimer, Watch};
 use treekeeper_core::observation::DaemonPresence;
 use treekeeper_core::outcome::exit::Exit;
-use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up, summary};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
+use treekeeper_promotion::{HostsState, Verdict, VerdictState};
 
 use crate::engine::Connection;
 use crate::runtime::Tokio;

@@ -12,12 +12,12 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::{records, status};
 use treekeeper_core::observation::Records;
-use treekeeper_core::promotion::{Branch, ClusterHealth, CommitRequest, Facts, Member, Unavailable};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Failure, Observed, Problem, Revision, phrase};
+use treekeeper_promotion::{Branch, ClusterHealth, CommitRequest, Facts, Member, Unavailable};
 use treekeeper_sync::operation::Timestamp;
 
 use super::answer::{Answer, StatusAnswer};

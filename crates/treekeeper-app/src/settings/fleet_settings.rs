@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_core::promotion::{Member, Stage, Unavailable};
 use treekeeper_model::{Problem, quoted};
+use treekeeper_promotion::{Member, Stage, Unavailable};
 
 use super::stages;
 use crate::config::{Overrides, Sources};

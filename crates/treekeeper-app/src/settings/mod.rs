@@ -21,13 +21,13 @@ pub(super) mod zkdeployment;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_core::promotion::Stage;
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
 use treekeeper_plan::JUTE_MAXBUFFER;
+use treekeeper_promotion::Stage;
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::{LayerLimits, Rules};
 use treekeeper_treefile::ParseLimits;

@@ -3,9 +3,8 @@
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::safeguards::Safeguards;
+use treekeeper_promotion::{OnFailure, StageRecord, WatchRules};
 use treekeeper_sync::gate::HostRules;
-
-use crate::promotion::{OnFailure, StageRecord, WatchRules};
 
 /// The settings of a service that affect the controller's decisions.
 #[derive(Clone, Debug, Default)]

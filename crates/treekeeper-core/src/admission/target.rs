@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use treekeeper_model::{Intent, Problem, Revision};
+use treekeeper_promotion::{Grant, SyncTarget};
 use treekeeper_sync::operation::Mode;
 
 use super::Evidence;
 use super::request::{SyncRequest, Trigger};
 use super::rules::ServiceRules;
-use crate::promotion::{Grant, SyncTarget};
 
 /// How much of the fleet a decision needs.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,10 +4,10 @@ use serde_json::json;
 use treekeeper_model::cluster::{ClusterReading, HostsNode, LEDGER_PATH, Meaning};
 use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault, Relation};
+use treekeeper_promotion::{Branch, Ledger, OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_sync::gate::Target;
 
 use super::*;
-use crate::promotion::{Branch, Ledger, OnFailure, Stage, StageRecord, WatchRules};
 
 const MANUAL: &str = include_str!("../../../../docs/reference/gates.md");
 

@@ -2,11 +2,11 @@
 
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Intent, Phrase, Problem, phrase};
+use treekeeper_promotion::{Ledger, VerdictState};
 use treekeeper_sync::gate::{Admission, Withheld};
 
 use super::request::{SyncRequest, Trigger};
 use super::{Clearance, Evidence};
-use crate::promotion::{Ledger, VerdictState};
 
 /// Adds the gates of the cluster's verdicts.
 pub(super) fn add_gates(

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 use treekeeper_model::history::{HistoryRecord, Kind};
 use treekeeper_model::{Failure, Intent, Observed, Problem, Revision};
+use treekeeper_promotion::{Facts, Ledger};
 use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Depth, Mode};
 
@@ -20,7 +21,6 @@ use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
 use crate::observation::Records;
-use crate::promotion::{Facts, Ledger};
 
 /// The result of an admission.
 pub(super) struct Admitted {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::{Problem, Revision};
+use treekeeper_promotion::{Facts, StageRecord};
 
 use super::connection::ClusterClient;
 use super::promoter::Promoter;
@@ -12,7 +13,6 @@ use super::source::Source;
 use super::store::status;
 use crate::admission::ServiceRules;
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{Facts, StageRecord};
 
 /// How long an action waits for a fetch.
 const FETCH_MAX: Duration = Duration::from_secs(40);

@@ -7,6 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use treekeeper_model::{Observed, Problem, Revision};
+use treekeeper_promotion::{
+    Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Divergence, Facts, Member, Stage,
+    StageEvents, StageView, Unavailable,
+};
 use treekeeper_reconciler::Moment;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
@@ -17,10 +21,6 @@ use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 use super::store::records;
 use crate::observation::Records;
-use crate::promotion::{
-    Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Divergence, Facts, Member, Stage,
-    StageEvents, StageView, Unavailable,
-};
 
 /// How long stages wait for the first read of a new cluster, whose verdicts may affect them.
 const FIRST_READING_MAX: Duration = Duration::from_secs(3);

@@ -10,6 +10,7 @@ use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 use treekeeper_model::{Failure, GitFailure, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
+use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
@@ -22,7 +23,6 @@ use super::runtime::Runtime;
 use super::written::Written;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::observation::Records;
-use crate::promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
 use crate::status::drift::Compared;
 

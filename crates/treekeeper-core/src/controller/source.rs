@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Revision, whole_seconds};
+use treekeeper_promotion::Branch;
 use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
 
 use super::promoter::Promoter;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
-use crate::promotion::Branch;
 
 /// The shortest time between two fetches, so that a burst of webhooks is coalesced.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);

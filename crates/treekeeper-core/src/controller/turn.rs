@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use treekeeper_model::Revision;
+use treekeeper_promotion::{Facts, Ledger, Member, Turn, Wait};
 
 use super::connection::{ClusterClient, Connection};
 use super::service::{Service, Session};
 use super::store::{ledger, records};
-use crate::promotion::{Facts, Ledger, Member, Turn, Wait};
 
 /// Claims a cluster's turn for a commit that its stage has admitted. Updates `facts` with the claims that were read.
 ///

@@ -10,12 +10,12 @@ use treekeeper_model::follow_up::{FAILURES_MAX, StepFailure};
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::{Emptied, REWOUND};
 use treekeeper_model::{CommandSpan, CommitSpan, NAMED_MAX, Phrase, Revision, listed, phrase, utc};
+use treekeeper_promotion::VerdictState;
 use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::verdicts::{self, VerdictEvent};
 use super::{Event, Part, TEXT_MAX, reindexes, shown};
-use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
 use crate::status::drift::Drift;
 use crate::status::reading::ReadingWithDrift;

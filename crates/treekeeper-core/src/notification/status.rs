@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::short_version;
+use treekeeper_promotion::VerdictState;
 
 use super::shown;
-use crate::promotion::VerdictState;
 use crate::status::{ClusterStatus, Kind};
 
 /// The longest text that every forge accepts, in characters; an ellipsis may follow.

@@ -2,10 +2,10 @@
 
 use treekeeper_model::cluster::Pin;
 use treekeeper_model::{Phrase, Revision, phrase};
+use treekeeper_promotion::{Cause, Verdict, VerdictState};
 use treekeeper_sync::operation::Timestamp;
 
 use super::{Event, Part};
-use crate::promotion::{Cause, Verdict, VerdictState};
 use crate::status::ClusterStatus;
 
 /// One event of a verdict.

@@ -5,9 +5,9 @@ use treekeeper_model::cluster::{
     ClusterReading, Deploying, HOSTS_PATH, Host, HostRecords, HostsNode, RosterEntry,
 };
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
+use treekeeper_promotion::{HostsState, Verdict};
 use treekeeper_sync::gate::HostConvergence;
 
-use crate::promotion::{HostsState, Verdict};
 use crate::report::status::NextStep;
 use crate::status::hosts::HostState;
 use crate::status::{Health, HealthReason, SyncReason, SyncStatus};

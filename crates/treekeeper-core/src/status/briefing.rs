@@ -4,11 +4,11 @@ use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Reason, Revision, phrase, printable, utc};
+use treekeeper_promotion::{FailedChange, Verdict, VerdictState, Wait};
 use treekeeper_sync::action::Role;
 
 use super::reading_sentence::reading_sentence;
 use crate::observation::DaemonPresence;
-use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
 use crate::status::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
 use crate::status::{ClusterStatus, Condition, Kind, State, next};
 

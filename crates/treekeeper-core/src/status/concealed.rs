@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use treekeeper_promotion::HiddenNames;
+
 use super::{Attempt, ClusterStatus};
-use crate::promotion::HiddenNames;
 
 impl ClusterStatus {
     /// Returns the status without the hidden names.

@@ -9,12 +9,12 @@ use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
 use treekeeper_model::{Fragment, GitFailure, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
 use treekeeper_plan::Counts;
+use treekeeper_promotion::{FailedChange, RetryScope, Verdict, Wait};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 
 use super::attempt::Attempt;
 use super::inputs::HeldBack;
 use crate::observation::DaemonPresence;
-use crate::promotion::{FailedChange, RetryScope, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};
 
 /// A fact about a cluster that an operator should know. The variants are in the order of their next steps.

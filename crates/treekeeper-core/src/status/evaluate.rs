@@ -7,13 +7,13 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{ClusterVersion, Revision};
+use treekeeper_promotion::{Comparison, Verdict, VerdictState, Wait};
 use treekeeper_sync::gate::{Blame, Blocker, Recurrence, UndoneChange};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit, NoDaemon};
 use super::inputs::{HeldBack, StatusInputs};
 use crate::observation::DaemonPresence;
 use crate::outcome::OutcomeWord;
-use crate::promotion::{Comparison, Verdict, VerdictState, Wait};
 use crate::status::condition::BrokenHosts;
 use crate::status::drift::{Drift, UnknownDrift};
 use crate::status::reading::ReadingWithDrift;

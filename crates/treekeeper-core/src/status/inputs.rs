@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::{GitFailure, Phrase, Revision};
+use treekeeper_promotion::{
+    ClusterDecision, Comparison, FailedChange, RetryScope, StageEvents, SyncTarget, Wait,
+};
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{
-    ClusterDecision, Comparison, FailedChange, RetryScope, StageEvents, SyncTarget, Wait,
-};
 use crate::status::reading::ReadingWithDrift;
 
 /// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.

@@ -1,9 +1,9 @@
 //! The commits, messages and notes that every screen of a status needs.
 
 use treekeeper_model::Phrase;
+use treekeeper_promotion::FailedChange;
 
 use super::{ClusterStatus, Condition, Kind};
-use crate::promotion::FailedChange;
 
 impl ClusterStatus {
     /// Returns the ids of the commits that are named by their subjects.

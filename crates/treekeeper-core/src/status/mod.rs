@@ -38,12 +38,11 @@ use jiff::Timestamp;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Phrase, Revision, phrase};
+use treekeeper_promotion::{Comparison, FailedChange, Verdict};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::observation::DaemonPresence;
-use crate::promotion::Comparison;
-use crate::promotion::{FailedChange, Verdict};
 use crate::status::drift::{Drift, UnknownDrift};
 use crate::status::hosts::MissingReport;
 use crate::status::reading::{HostReport, ReadingWithDrift};

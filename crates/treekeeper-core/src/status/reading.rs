@@ -10,13 +10,13 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
 use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, Zxid, phrase};
+use treekeeper_promotion::{Ledger, Verdict, VerdictState};
 use treekeeper_sync::gate::HostConvergence;
 
 use super::drift::Drift;
 use super::hosts::{HostState, MissingReport, is_behind, missing};
 use super::owed::FollowUpReport;
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{Ledger, Verdict, VerdictState};
 
 /// A [`ReadingWithRecords`] with the drift of the managed tree, and the facts that several views derive from it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,13 @@
 //! The table that gives each condition its meaning and its rank (docs/reference/states.md).
 
+use treekeeper_promotion::Verdict;
+
 use super::ClusterStatus;
 use super::condition::Condition;
 use super::condition::Kind::{self, *};
 use super::parts::{Health, HealthReason, State, SyncReason, SyncStatus};
 use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
-use crate::promotion::Verdict;
 
 /// A rank and a value; `None` if the condition does not affect the column. The lowest rank that holds decides.
 type Cell<T> = Option<(u8, T)>;

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use treekeeper_model::cluster::StateNode;
 use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::{Observed, Phrase, SpanKind};
+use treekeeper_promotion::{Facts, Ledger, Verdict};
 use treekeeper_sync::gate::Blocker;
 
 use super::owed::FollowUpReport;
 use super::reading::ReadingWithDrift;
 use super::{Attempt, ClusterStatus};
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{Facts, Ledger, Verdict};
 
 /// The text in place of a cause.
 pub const WITHHELD: &str = "the cause is shown only with a token";

@@ -10,10 +10,10 @@ use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
-use treekeeper_core::promotion::{Backlog, Facts, VerdictState};
 use treekeeper_core::status::drift::Drift;
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::{ClusterStatus, Kind, State};
+use treekeeper_promotion::{Backlog, Facts, VerdictState};
 
 use super::{Hooks, stage_metrics};
 use crate::supervisor::samples::{Sampler, Samples, gauge};

@@ -1,6 +1,6 @@
 //! The metrics of a stage.
 
-use treekeeper_core::promotion::{Backlog, Facts, Member, VerdictState};
+use treekeeper_promotion::{Backlog, Facts, Member, VerdictState};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::supervisor::samples::{Samples, gauge};

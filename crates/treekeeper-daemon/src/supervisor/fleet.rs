@@ -18,7 +18,6 @@ use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{Answer, Preview, Query, SyncPreview};
 use treekeeper_app::session::SESSIONS_MAX;
 use treekeeper_core::controller::{Promoter, Source};
-use treekeeper_core::promotion::{ClusterBlocker, CommitRequest, Facts, Member};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
@@ -27,6 +26,7 @@ use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, Revision, phrase};
+use treekeeper_promotion::{ClusterBlocker, CommitRequest, Facts, Member};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_core::promotion::{Backlog, HiddenNames};
 use treekeeper_model::Phrase;
+use treekeeper_promotion::{Backlog, HiddenNames};
 
 use super::fleet::{Cluster, Fleet};
 use super::handle::Handle;

@@ -12,8 +12,8 @@ use treekeeper_app::runtime::Tokio;
 use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates, NeededStages};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
-use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_model::{Problem, Revision};
+use treekeeper_promotion::{Facts, Member};
 use treekeeper_reconciler::Schedule;
 
 /// The connections to the clusters of a fleet, by name.

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use treekeeper_core::controller::store::{ledger, pauses};
 use treekeeper_core::controller::{Connection, Runtime, Service as _};
-use treekeeper_core::promotion::{CommitAction, CommitRequest, Ledger, LedgerChange};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_promotion::{CommitAction, CommitRequest, Ledger, LedgerChange};
 use treekeeper_sync::intervention::{Command, Ending};
 
 use crate::actors::{self, Fleet, Service};

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
-use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_model::OnDrift;
+use treekeeper_promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_reconciler::{Drift, Schedule, Syncing};
 use treekeeper_sync::gate::Expected;
 

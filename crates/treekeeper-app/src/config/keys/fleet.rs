@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_core::promotion::OnFailure;
+use treekeeper_promotion::OnFailure;
 
 /// The health check of new deployments. A host that reports a failed deploy also fails the deployment.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]

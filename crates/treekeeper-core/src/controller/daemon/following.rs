@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
+use treekeeper_promotion::{ClusterDecision, SyncTarget};
 use treekeeper_reconciler::{Event, Role};
 use treekeeper_sync::operation::Timestamp;
 
@@ -16,7 +17,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
-use crate::promotion::{ClusterDecision, SyncTarget};
 use crate::status::StatusInputs;
 
 /// A cluster's view of its source and its stage.

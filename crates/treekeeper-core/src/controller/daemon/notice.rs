@@ -1,10 +1,10 @@
 //! The events that a daemon logs.
 
 use treekeeper_model::{Problem, Revision};
+use treekeeper_promotion::{Verdict, Wait};
 use treekeeper_reconciler::Role;
 use treekeeper_sync::operation::{Event, Receipt};
 
-use crate::promotion::{Verdict, Wait};
 use crate::report::audit::AuditEntry;
 use crate::status::drift::Drift;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_model::Problem;
+use treekeeper_promotion::{Facts, Ledger, Member, Rejection, StageRecord};
 
 use super::process::{Process, Settings};
 use super::publisher::StatusPublisher;
@@ -13,7 +14,6 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::controller::store::ledger;
-use crate::promotion::{Facts, Ledger, Member, Rejection, StageRecord};
 
 /// The shortest time between two steps.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -1,11 +1,11 @@
 //! The daemon's reaction to the observed verdicts: it logs a new one, and wakes the watcher.
 
+use treekeeper_promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_reconciler::{Event, Role};
 
 use super::process::Process;
 use super::{Daemon, Notice};
 use crate::observation::ReadingWithRecords;
-use crate::promotion::{HostsState, Verdict, VerdictState};
 
 impl<P: Process> Daemon<P> {
     /// Wakes the watcher if it has work, and logs a verdict that the previous observation did not have.

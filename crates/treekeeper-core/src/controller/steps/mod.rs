@@ -14,6 +14,7 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
 use treekeeper_model::history::Kind;
 use treekeeper_model::{ClusterVersion, Problem};
+use treekeeper_promotion::Ledger;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 
@@ -21,7 +22,6 @@ use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::service::{Cancel, Round, Service, Session};
 use super::store::{follow_ups, ledger};
-use crate::promotion::Ledger;
 
 pub use results::{commit_of, drop_owed};
 

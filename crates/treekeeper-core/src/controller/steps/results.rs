@@ -7,13 +7,13 @@ use treekeeper_model::follow_up::{
 use treekeeper_model::history::Kind;
 use treekeeper_model::reindex::REINDEX_PATH;
 use treekeeper_model::{DataVersion, NAMED_MAX, Observed, Problem, Revision, listed, printable};
+use treekeeper_promotion::{Ledger, OnFailure, VerdictState};
 use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
 
 use super::{Steps, reindexes};
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Round, Service};
 use crate::controller::store::{follow_ups, ledger};
-use crate::promotion::{Ledger, OnFailure, VerdictState};
 
 /// Drops every owed step and reindex, clears the failures from the status, and returns a message for the operator.
 ///

@@ -3,13 +3,13 @@
 use treekeeper_model::Problem;
 use treekeeper_model::cluster::{ClusterReading, LEDGER_PATH};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH};
+use treekeeper_promotion::{FailedChange, Ledger, VerdictState};
 use treekeeper_sync::exchange::update_own;
 use treekeeper_sync::operation::Depth;
 
 use super::{follow_ups, records};
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::Service;
-use crate::promotion::{FailedChange, Ledger, VerdictState};
 
 /// Reads a cluster and its ledger, and writes nothing.
 ///

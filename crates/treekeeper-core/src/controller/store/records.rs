@@ -9,12 +9,12 @@ use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::{Observed, Problem, RecordFault};
+use treekeeper_promotion::Ledger;
 use treekeeper_reconciler::election::LEADER_PATH;
 use treekeeper_sync::exchange::{Found, ReadNode};
 
 use crate::controller::connection::ClusterClient;
 use crate::observation::{DaemonPresence, Records};
-use crate::promotion::Ledger;
 
 /// Reads the records in one request.
 ///

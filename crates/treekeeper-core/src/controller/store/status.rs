@@ -7,6 +7,7 @@ use treekeeper_model::cluster::{ClusterReading, FailedDeploy};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{ClusterVersion, Observed, Problem, ZnodePath};
+use treekeeper_promotion::VerdictState;
 use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
 use treekeeper_sync::operation::Depth;
 
@@ -14,7 +15,6 @@ use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
 use crate::observation::{ReadingWithRecords, Records};
-use crate::promotion::VerdictState;
 use crate::status::drift::Compared;
 
 /// Observes a cluster as far as ACLs permit.

@@ -7,11 +7,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use treekeeper_promotion::Ledger;
 use treekeeper_reconciler::Moment;
 
 use super::count_timer::CountTimer;
 use crate::controller::runtime::Runtime;
-use crate::promotion::Ledger;
 
 /// A watcher's memory of the last check. It must outlast the steps of a watch.
 #[derive(Debug, Default)]

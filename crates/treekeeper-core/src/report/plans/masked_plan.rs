@@ -8,6 +8,7 @@ use treekeeper_model::{Failure, ZnodePath};
 use treekeeper_plan::display::{Colour, change_lines, rest_lines, summary};
 use treekeeper_plan::json::{PlanAnnotations, write_plan_with};
 use treekeeper_plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};
+use treekeeper_promotion::HiddenNames;
 use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
@@ -16,7 +17,6 @@ use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
 use crate::outcome::reasons;
-use crate::promotion::HiddenNames;
 use crate::report::base::BaseReport;
 use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;

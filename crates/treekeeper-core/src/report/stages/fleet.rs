@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable};
+use treekeeper_promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use treekeeper_sync::action::Action;
 
 use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
-use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;
 use crate::report::status::{NextStep, Quotations, next_steps};

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, Revision, SpanKind, counted, phrase, printable, short_version};
-
-use crate::outcome::OutcomeWord;
-use crate::outcome::exit::Exit;
-use crate::promotion::{
+use treekeeper_promotion::{
     ANOTHER_STAGE, Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict,
     VerdictState, Wait,
 };
+
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
 use crate::report::conclusion::Conclusion;
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;

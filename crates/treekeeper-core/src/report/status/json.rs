@@ -7,12 +7,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{CommandLine, Phrase, Revision, phrase, printable};
+use treekeeper_promotion::{FailedChange, Verdict};
 use treekeeper_sync::action::{Step, StepKind};
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::observation::DaemonPresence;
 use crate::outcome::OutcomeWord;
-use crate::promotion::{FailedChange, Verdict};
 use crate::report::hint::Invocation;
 use crate::report::hosts::{RolloutReport, skipped_canaries};
 use crate::report::lock::CandidateReport;

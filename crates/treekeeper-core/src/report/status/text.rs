@@ -3,12 +3,12 @@
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Phrase, counted, listed, phrase};
+use treekeeper_promotion::VerdictState;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
 use super::commit_rows::{branch_row, deployed_row};
 use super::quotations::Quotations;
-use crate::promotion::VerdictState;
 use crate::report::age;
 use crate::report::cluster::reading::{Row, Rows, reading_rows};
 use crate::report::hint::Invocation;

@@ -1,11 +1,11 @@
 //! The changes to the next steps of a cluster whose daemon is not known to run.
 
 use treekeeper_model::Revision;
+use treekeeper_promotion::Wait;
 use treekeeper_sync::action::{Action, Deployer, Overrides, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
 use crate::observation::DaemonPresence;
-use crate::promotion::Wait;
 use crate::status::condition::{Condition, Kind, NoDaemon};
 
 /// The holds under which a daemon deploys nothing.

@@ -1,12 +1,12 @@
 //! The next steps that lift a stop, a pause or a pin, and the reviews that must precede them.
 
 use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_promotion::Wait;
 use treekeeper_sync::action::StepKind::Decide;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody, Step, Subject};
 use treekeeper_sync::remedies::safe_steps::{self, push_fix};
 
 use super::situation::Situation;
-use crate::promotion::Wait;
 use crate::status::condition::{Condition, Kind};
 
 /// Returns the step that lifts a hold; `None` for any other condition.

@@ -12,7 +12,11 @@ mod situation;
 
 use std::sync::Arc;
 
+use progress::{for_failing_fetch, held_back};
+use recovery::{name_retried_clusters, still_unhealthy};
+use situation::{Situation, distinct, without_plan};
 use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_promotion::Wait;
 use treekeeper_sync::action::StepAction;
 use treekeeper_sync::action::StepKind::{self, Decide};
 use treekeeper_sync::action::{Deployer, Step, Subject};
@@ -20,15 +24,10 @@ use treekeeper_sync::remedies::Command;
 use treekeeper_sync::remedies::safe_steps::{push_fix, safe_steps};
 
 use crate::observation::DaemonPresence;
-use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, Kind};
 use crate::status::drift::UnknownDrift;
 use crate::status::inputs::HeldBack;
-
-use progress::{for_failing_fetch, held_back};
-use recovery::{name_retried_clusters, still_unhealthy};
-use situation::{Situation, distinct, without_plan};
 
 pub use drift::{for_drift, for_reported_acls};
 pub use holds::{end_of, lifting};

@@ -2,6 +2,7 @@
 
 use treekeeper_model::reindex::HOW_TO_REINDEX;
 use treekeeper_model::{ClusterVersion, GitFailure, NAMED_MAX, Revision, listed, printable};
+use treekeeper_promotion::Wait;
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, AfterInterruption, Deployer, Overrides, Step, Subject, SyncBody};
 use treekeeper_sync::operation::Receipt;
@@ -12,7 +13,6 @@ use super::daemon;
 use super::drift::OVERWRITES;
 use super::holds::{check_for_relapse, end_of};
 use super::situation::{Situation, without_plan};
-use crate::promotion::Wait;
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, Kind, NextCommit};
 use crate::status::inputs::HeldBack;

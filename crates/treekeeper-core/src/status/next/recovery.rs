@@ -1,6 +1,7 @@
 //! The next steps for a failed or rejected commit: the rollback, the fix and the retry.
 
 use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_promotion::{Rejection, RetryScope, Verdict};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Action, Deployer, Override, Overrides, ResumeBody, Step};
 use treekeeper_sync::gate::ConvergenceState;
@@ -8,7 +9,6 @@ use treekeeper_sync::remedies::safe_steps::{self, push_fix};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::situation::Situation;
-use crate::promotion::{Rejection, RetryScope, Verdict};
 use crate::status::condition::{Cause, FailedTree, Kind};
 
 const FALSE_ALARM: &str = "if the failure was a false alarm, retry";
@@ -220,12 +220,12 @@ impl Situation<'_> {
 
     /// Returns whether an operator has rolled this cluster back from a commit that had not failed.
     pub(super) fn is_rolled_back_by_hand(&self, rejection: &Rejection) -> bool {
-        self.has(Kind::Pinned) && rejection.cause == crate::promotion::Cause::RolledBack
+        self.has(Kind::Pinned) && rejection.cause == treekeeper_promotion::Cause::RolledBack
     }
 
     /// Returns the steps for a commit that a stage has rejected.
     pub(super) fn for_rejected(&self, Rejection { commit, cause, .. }: &Rejection) -> Vec<Step> {
-        use crate::promotion::Cause::{Invalid, Reverted, SameChange};
+        use treekeeper_promotion::Cause::{Invalid, Reverted, SameChange};
 
         let text = match cause {
             Invalid { .. } | Reverted { .. } => return vec![push_fix()],

@@ -1,10 +1,10 @@
 //! The questions about a cluster's conditions that the steps of several conditions share.
 
 use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_promotion::{RetryScope, Wait};
 use treekeeper_sync::action::{Override, Overrides, RollbackBody, Step, StepAction, Subject};
 use treekeeper_sync::gate::Blocker;
 
-use crate::promotion::{RetryScope, Wait};
 use crate::status::attempt::Attempt;
 use crate::status::condition::{Condition, FailedTree, Kind, NextCommit, NoDaemon};
 

@@ -7,8 +7,8 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use treekeeper_core::promotion::Facts;
 use treekeeper_model::{Phrase, Revision};
+use treekeeper_promotion::Facts;
 
 use super::card::Card;
 use super::forms::outcome::{RUNNING, Submitted};

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use strum::VariantArray;
-use treekeeper_core::promotion::CommitAction;
+use treekeeper_promotion::CommitAction;
 use treekeeper_sync::action::ActionKind;
 
 /// The action of a form.

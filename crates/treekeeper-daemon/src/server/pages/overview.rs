@@ -7,7 +7,6 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
 use treekeeper_core::report::status::Quotations;
@@ -18,6 +17,7 @@ use treekeeper_core::status::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
+use treekeeper_promotion::FailedChange;
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;

@@ -3,9 +3,9 @@
 //! `scripts/release/stored.py` describes the scenes.
 
 use serde_json::{Value, json};
-use treekeeper_core::promotion::Ledger;
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::history::{Entry, HISTORY_PATH};
+use treekeeper_promotion::Ledger;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::stored::{Cluster, FIRST, SECOND};

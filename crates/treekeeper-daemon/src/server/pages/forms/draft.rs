@@ -7,8 +7,8 @@ use treekeeper_app::duration::until;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_commit_id, commit_named, idle_promotion, ruling, stage_named,
 };
-use treekeeper_core::promotion::{CommitRequest, Facts};
 use treekeeper_model::{NAMED_MAX, Problem, listed};
+use treekeeper_promotion::{CommitRequest, Facts};
 use treekeeper_sync::action::{Action, ActionRequest, Role};
 
 use crate::server::RequestContext;

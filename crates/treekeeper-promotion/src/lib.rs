@@ -1,7 +1,9 @@
 //! Health verdicts, and the promotion of commits from one stage of clusters to the next.
 //!
-//! Each cluster stores a [`Ledger`]. [`Facts`] holds the ledgers of all clusters and decides which commit each may
-//! deploy. Nothing here reads a clock, a cluster or git.
+//! This crate is pure: it reads no clock, cluster or repository, and knows nothing of the status or its screens.
+//!
+//! Each cluster stores a [`Ledger`] with the [`Verdict`] on each commit. [`Facts`] holds the ledgers of all clusters and
+//! decides which commit each may deploy.
 
 mod attribution;
 mod backlog;

@@ -10,7 +10,7 @@ use treekeeper_model::{Revision, ZnodePath, printable};
 
 use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
-use crate::promotion::FailedChange;
+use crate::FailedChange;
 
 /// The most verdicts in a ledger. The znode is rewritten after every health check, so it is kept to about 30 KB.
 pub(super) const VERDICTS_MAX: usize = 100;

@@ -13,7 +13,7 @@ use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::wait::Wait;
-use crate::promotion::Comparison;
+use crate::Comparison;
 
 /// The most candidates of a stage, and the most commits after a watched one, whose trees are compared.
 const COMPARED_MAX: usize = 20;

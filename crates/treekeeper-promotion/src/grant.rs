@@ -12,7 +12,7 @@ use super::records::{Cause, Rejection};
 use super::rejection::REJECTIONS_MAX;
 use super::wait::Wait;
 use super::watch::shortened;
-use crate::promotion::VerdictState;
+use crate::VerdictState;
 
 /// An operator's action on one commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, strum::IntoStaticStr)]

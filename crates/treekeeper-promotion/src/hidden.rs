@@ -267,7 +267,7 @@ mod tests {
     use treekeeper_model::{Revision, phrase};
 
     use super::*;
-    use crate::promotion::Cause;
+    use crate::Cause;
 
     fn hidden() -> HiddenNames {
         HiddenNames {

@@ -11,8 +11,5 @@ pub mod admission;
 pub mod controller;
 pub mod explain;
 pub mod notification;
-pub mod observation;
-pub mod outcome;
 pub mod report;
-pub mod status;
 pub mod znode_path;

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::store::records;
-use treekeeper_core::observation::DaemonPresence;
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::code::Code;
 use treekeeper_model::safeguards::SafeguardRecord;
 use treekeeper_model::{
     CommandLine, NAMED_MAX, Observed, Overlay, Phrase, Problem, Revision, listed, printable,
 };
+use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::operation::Depth;
 
 use super::worktree::{self, DeployedFiles};

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::action::{Override, Overrides};
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{CommitChoice, Mode, Operation, SyncOptions};

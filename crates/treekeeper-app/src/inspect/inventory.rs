@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
-use treekeeper_core::status::ReindexReport;
-use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_solr::{DeclaredCollection, SolrCloud};
+use treekeeper_status::ReindexReport;
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 

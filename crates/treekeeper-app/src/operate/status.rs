@@ -3,11 +3,11 @@
 use std::time::SystemTime;
 
 pub use treekeeper_core::controller::store::status::{deployed, observe};
-use treekeeper_core::status::reading::AheadReport;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{Problem, ZnodePath, printable};
+use treekeeper_status::reading::AheadReport;
 
 use crate::repository::Repository;
 

@@ -1,7 +1,6 @@
 //! `approve`, `promote`, `reject` and `retry`: stores a person's decision in the clusters of its stages, and in their audit logs.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, Word};
@@ -10,6 +9,7 @@ use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

@@ -7,8 +7,6 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::watch::{CheckTimer, Watch};
-use treekeeper_core::observation::DaemonPresence;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up, summary};
@@ -16,6 +14,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
 use treekeeper_promotion::{HostsState, Verdict, VerdictState};
+use treekeeper_status::observation::DaemonPresence;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::engine::Connection;
 use crate::runtime::Tokio;

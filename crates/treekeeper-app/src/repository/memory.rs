@@ -11,8 +11,8 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use treekeeper_core::controller::LastState;
-use treekeeper_core::observation::Records;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::SeenGenerations;
 
 use crate::files::private_file::replace;

@@ -8,17 +8,17 @@ use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::steps::drop_owed;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{self, Runtime, rollback};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions, summary};
-use treekeeper_core::status::next;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Intent, Problem};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::next;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
     SyncBody,

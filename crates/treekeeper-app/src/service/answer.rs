@@ -4,7 +4,6 @@ use std::fmt::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport, Message};
 use treekeeper_core::report::blame::BlameReport;
@@ -19,12 +18,13 @@ use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::{MonitorReport, cluster_finding, status_reply, status_text, time_rows};
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
-use treekeeper_core::status::reading::ReadingWithDrift;
-use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Problem, ZnodePath, printable_json};
 use treekeeper_plan::Style;
 use treekeeper_solr::SolrCloud;
+use treekeeper_status::outcome::exit::Exit;
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::{ClusterStatus, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::inspect::browse::{ValueExcerpt, ZnodeDetails};

@@ -8,13 +8,13 @@ use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::controller::operate::{self, Backlog};
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{Service, deploy};
-use treekeeper_core::observation::Records;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::status::State;
-use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::{OnDrift, Problem, Revision};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_promotion::{Verdict, VerdictState};
+use treekeeper_status::State;
+use treekeeper_status::observation::Records;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::operation::Receipt;
 

@@ -11,13 +11,13 @@ use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::{records, status};
-use treekeeper_core::observation::Records;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Failure, Observed, Problem, Revision, phrase};
 use treekeeper_promotion::{Branch, ClusterHealth, CommitRequest, Facts, Member, Unavailable};
+use treekeeper_status::ClusterStatus;
+use treekeeper_status::observation::Records;
 use treekeeper_sync::operation::Timestamp;
 
 use super::answer::{Answer, StatusAnswer};

@@ -2,9 +2,9 @@
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::{foresight, rollback};
-use treekeeper_core::outcome::reasons::needs_another_commit;
-use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
+use treekeeper_status::outcome::reasons::needs_another_commit;
+use treekeeper_status::{Attempt, Kind, next};
 use treekeeper_sync::action::SyncBody;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};

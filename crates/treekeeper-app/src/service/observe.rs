@@ -6,13 +6,13 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::operate::{self, Backlog};
 use treekeeper_core::controller::{Service, deploy, foresight};
-use treekeeper_core::status::drift::{Compared, Drift, UnknownDrift};
-use treekeeper_core::status::reading::{AheadReport, ReadingWithDrift};
-use treekeeper_core::status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, Revision, whole_seconds};
 use treekeeper_promotion::{Facts, SyncTarget};
+use treekeeper_status::drift::{Compared, Drift, UnknownDrift};
+use treekeeper_status::reading::{AheadReport, ReadingWithDrift};
+use treekeeper_status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 

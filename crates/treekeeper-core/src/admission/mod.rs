@@ -19,11 +19,10 @@ use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{ClusterVersion, Intent, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, SyncTarget, Wait};
+use treekeeper_status::observation::Records;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use treekeeper_sync::operation::{HeldDrift, Mode};
-
-use crate::observation::Records;
 
 pub use recorded::{drops_safeguards, may_record};
 pub use request::{SyncRequest, Trigger, sync_request};

@@ -6,6 +6,7 @@
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, RecordedSafeguard, Safeguard};
 use treekeeper_model::{Intent, Problem, RecordFault, printable};
+use treekeeper_status::observation::{DaemonPresence, Records};
 use treekeeper_sync::gate::Admission;
 use treekeeper_sync::operation::Mode;
 
@@ -13,7 +14,6 @@ use super::request::{SyncRequest, Trigger};
 use super::rules::ServiceRules;
 use super::verdicts::restrict_rollback_targets;
 use super::{Evidence, Write};
-use crate::observation::{DaemonPresence, Records};
 
 /// Refuses a sync whose configuration lacks what the cluster has recorded, or may have recorded.
 pub(super) fn check(

@@ -9,6 +9,7 @@ use futures_util::future::join;
 use treekeeper_model::history::{HistoryRecord, Kind};
 use treekeeper_model::{Failure, Intent, Observed, Problem, Revision};
 use treekeeper_promotion::{Facts, Ledger};
+use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Depth, Mode};
 
@@ -20,7 +21,6 @@ use super::{fleet_stop, turn};
 use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
-use crate::observation::Records;
 
 /// The result of an admission.
 pub(super) struct Admitted {

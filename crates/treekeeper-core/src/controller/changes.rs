@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use strum::{IntoStaticStr, VariantArray};
+use treekeeper_status::ClusterStatus;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::report::status::looks_like;
-use crate::status::ClusterStatus;
-use crate::status::reading::ReadingWithDrift;
 
 /// A part of the published state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
@@ -91,8 +91,9 @@ impl Changes {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_status::StatusInputs;
+
     use super::*;
-    use crate::status::StatusInputs;
 
     #[test]
     fn changes_since_a_generation_list_the_changed_topics() {

@@ -4,6 +4,8 @@ use futures_util::future::join;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Intent, Problem, Revision, history};
 use treekeeper_promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, VerdictState, Wait};
+use treekeeper_status::Attempt;
+use treekeeper_status::observation::{DaemonPresence, Records};
 use treekeeper_sync::action::Deployer;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
@@ -18,8 +20,6 @@ use super::store::{ledger, records, status};
 use super::watch::{CheckTimer, Watch};
 use super::{safeguards, turn};
 use crate::admission::{Clearance, ServiceRules, SyncRequest, Trigger, check_reviewed};
-use crate::observation::{DaemonPresence, Records};
-use crate::status::Attempt;
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
 ///

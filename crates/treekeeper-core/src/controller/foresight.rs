@@ -7,6 +7,7 @@ use std::time::Duration;
 use treekeeper_convergence::agent::first;
 use treekeeper_model::Intent;
 use treekeeper_promotion::FailedChange;
+use treekeeper_status::{Attempt, ClusterStatus, RollbackPlan, StatusInputs};
 use treekeeper_sync::operation::{Mode, Receipt};
 use treekeeper_sync::remedies::Command;
 
@@ -14,7 +15,6 @@ use super::admit::admit;
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use crate::admission::{SyncRequest, Trigger};
-use crate::status::{Attempt, ClusterStatus, RollbackPlan, StatusInputs};
 
 /// How long a plan may delay an answer for the sake of its next steps.
 pub const PLAN_MAX: Duration = Duration::from_secs(5);

@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
 use treekeeper_model::history::HISTORY_MAX;
 use treekeeper_model::{ClusterVersion, Revision};
-
-use crate::observation::Records;
+use treekeeper_status::observation::Records;
 
 /// The newest state of a cluster that a daemon has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Facts, StageRecord};
+use treekeeper_status::observation::ReadingWithRecords;
 
 use super::connection::ClusterClient;
 use super::promoter::Promoter;
@@ -12,7 +13,6 @@ use super::runtime::Runtime;
 use super::source::Source;
 use super::store::status;
 use crate::admission::ServiceRules;
-use crate::observation::ReadingWithRecords;
 
 /// How long an action waits for a fetch.
 const FETCH_MAX: Duration = Duration::from_secs(40);

@@ -12,6 +12,7 @@ use treekeeper_promotion::{
     StageEvents, StageView, Unavailable,
 };
 use treekeeper_reconciler::Moment;
+use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 
@@ -20,7 +21,6 @@ use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 use super::store::records;
-use crate::observation::Records;
 
 /// How long stages wait for the first read of a new cluster, whose verdicts may affect them.
 const FIRST_READING_MAX: Duration = Duration::from_secs(3);

@@ -3,6 +3,7 @@
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, SAFEGUARDS_PATH, Safeguard, SafeguardRecord, Safeguards};
+use treekeeper_status::observation::Records;
 use treekeeper_sync::exchange::{ReadNode, update_own};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies;
@@ -10,7 +11,6 @@ use treekeeper_sync::remedies;
 use super::connection::ClusterClient;
 use super::store::records;
 use crate::admission::{SyncRequest, Trigger, drops_safeguards, may_record};
-use crate::observation::Records;
 
 /// Records the safeguards of the configuration with which a sync has run.
 pub(super) async fn record(

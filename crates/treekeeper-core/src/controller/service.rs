@@ -12,6 +12,8 @@ use treekeeper_model::{Failure, GitFailure, OnDrift, Problem, Revision, ZnodePat
 use treekeeper_plan::DriftFingerprint;
 use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
+use treekeeper_status::drift::Compared;
+use treekeeper_status::observation::Records;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence, SeenGenerations};
 use treekeeper_sync::intervention;
@@ -22,9 +24,7 @@ use super::last_state::LastState;
 use super::runtime::Runtime;
 use super::written::Written;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
-use crate::observation::Records;
 use crate::report::conclusion::Conclusion;
-use crate::status::drift::Compared;
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::{NAMED_MAX, Revision, listed, phrase};
+use treekeeper_status::{ClusterStatus, Kind};
 
 use super::news::{automatic_stop, overwritten};
 use super::{Event, News, Part};
-use crate::status::{ClusterStatus, Kind};
 
 /// The events that can end the story of a failure.
 const OF_INCIDENT: [Event; 5] = [

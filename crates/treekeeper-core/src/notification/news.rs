@@ -11,15 +11,15 @@ use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::{Emptied, REWOUND};
 use treekeeper_model::{CommandSpan, CommitSpan, NAMED_MAX, Phrase, Revision, listed, phrase, utc};
 use treekeeper_promotion::VerdictState;
+use treekeeper_status::drift::Drift;
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::{ClusterStatus, Condition, Kind, capitalized};
 use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::verdicts::{self, VerdictEvent};
 use super::{Event, Part, TEXT_MAX, reindexes, shown};
 use crate::report::fleet::{approval_required, stage_stuck};
-use crate::status::drift::Drift;
-use crate::status::reading::ReadingWithDrift;
-use crate::status::{ClusterStatus, Condition, Kind, capitalized};
 
 /// The most failing hosts that are remembered by name.
 const FAILING_MAX: usize = 200;

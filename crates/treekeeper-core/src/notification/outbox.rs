@@ -6,12 +6,12 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::utc;
+use treekeeper_status::ClusterStatus;
 use treekeeper_sync::operation::Timestamp;
 
 use super::news::NotifiedState;
 use super::status::statuses;
 use super::{CommitStatus, Event, News, Part, Until, chat};
-use crate::status::ClusterStatus;
 
 /// The znode of the outbox.
 pub const OUTBOX_PATH: &str = "/treekeeper/outbox";

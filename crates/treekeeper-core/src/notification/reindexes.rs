@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::reindex::HOW_TO_REINDEX;
 use treekeeper_model::{NAMED_MAX, Phrase, listed, phrase};
+use treekeeper_status::ClusterStatus;
 
 use super::Event;
-use crate::status::ClusterStatus;
 
 /// Returns the new events, and updates the collections whose reindex was notified as owed.
 pub(super) fn news(notified: &mut BTreeSet<String>, status: &ClusterStatus) -> Vec<(Event, Phrase)> {

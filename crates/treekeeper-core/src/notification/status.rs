@@ -4,9 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::short_version;
 use treekeeper_promotion::VerdictState;
+use treekeeper_status::{ClusterStatus, Kind};
 
 use super::shown;
-use crate::status::{ClusterStatus, Kind};
 
 /// The longest text that every forge accepts, in characters; an ellipsis may follow.
 const TEXT_MAX: usize = 130;

@@ -7,15 +7,15 @@ use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
 use treekeeper_plan::Counts;
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::drift::Drift;
+use treekeeper_status::observation::ReadingWithRecords;
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::*;
-use crate::observation::ReadingWithRecords;
-use crate::status::drift::Drift;
-use crate::status::reading::ReadingWithDrift;
-use crate::status::{Attempt, ClusterStatus, StatusInputs};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";

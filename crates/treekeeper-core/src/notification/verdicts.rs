@@ -3,10 +3,10 @@
 use treekeeper_model::cluster::Pin;
 use treekeeper_model::{Phrase, Revision, phrase};
 use treekeeper_promotion::{Cause, Verdict, VerdictState};
+use treekeeper_status::ClusterStatus;
 use treekeeper_sync::operation::Timestamp;
 
 use super::{Event, Part};
-use crate::status::ClusterStatus;
 
 /// One event of a verdict.
 pub(super) struct VerdictEvent<'a> {

@@ -6,11 +6,11 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
 use treekeeper_promotion::{HostsState, Verdict};
+use treekeeper_status::hosts::HostState;
+use treekeeper_status::{Health, HealthReason, SyncReason, SyncStatus};
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::report::status::NextStep;
-use crate::status::hosts::HostState;
-use crate::status::{Health, HealthReason, SyncReason, SyncStatus};
 
 /// A published status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

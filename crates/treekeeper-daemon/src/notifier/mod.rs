@@ -26,7 +26,7 @@ use treekeeper_core::notification::{
 };
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::status::Kind;
+use treekeeper_status::Kind;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::supervisor::{Handle, Note, Snapshot};

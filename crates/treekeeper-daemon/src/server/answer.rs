@@ -3,13 +3,13 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::report::audit::{ActionReport, AuditEntry};
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::problem::problem_reply;
 use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, printable_json};
+use treekeeper_status::outcome::OutcomeWord;
 
 /// The reasons and hints of a refusal, attached to the JSON response so that it can be rendered as a page.
 #[derive(Clone, Debug)]

@@ -16,7 +16,6 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{SyncPreview, new_action_id};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
@@ -25,6 +24,7 @@ use treekeeper_core::report::reply::Reply;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::access::{AccessDenial, judge};
 use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;

@@ -10,10 +10,10 @@ use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
-use treekeeper_core::status::drift::Drift;
-use treekeeper_core::status::hosts::HostState;
-use treekeeper_core::status::{ClusterStatus, Kind, State};
 use treekeeper_promotion::{Backlog, Facts, VerdictState};
+use treekeeper_status::drift::Drift;
+use treekeeper_status::hosts::HostState;
+use treekeeper_status::{ClusterStatus, Kind, State};
 
 use super::{Hooks, stage_metrics};
 use crate::supervisor::samples::{Sampler, Samples, gauge};
@@ -200,7 +200,7 @@ fn hosts(sampler: &mut Sampler, status: &ClusterStatus) {
     sampler.add("hosts", help, &[("state", "missing")], gauge(missing));
 }
 
-fn host_state(host: &treekeeper_core::status::reading::HostReport) -> &'static str {
+fn host_state(host: &treekeeper_status::reading::HostReport) -> &'static str {
     match host.state {
         HostState::Waiting | HostState::Deploying => HostState::Behind.into_str(),
         state => state.into_str(),
@@ -240,9 +240,8 @@ fn activity(sampler: &mut Sampler, snapshot: &Snapshot) {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_core::status::ReindexReport;
-
     use axum::http::HeaderMap;
+    use treekeeper_status::ReindexReport;
 
     use super::*;
     use crate::server::{Followed, HookSecrets};

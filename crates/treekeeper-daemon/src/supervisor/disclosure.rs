@@ -3,10 +3,10 @@
 //! A daemon without tokens serves every local user, and must not lend them its ZooKeeper credentials.
 
 use treekeeper_app::service::Query;
-use treekeeper_core::status::{ClusterStatus, facts_without_data};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
 use treekeeper_promotion::Facts;
+use treekeeper_status::{ClusterStatus, facts_without_data};
 
 /// The part of a cluster that the HTTP server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

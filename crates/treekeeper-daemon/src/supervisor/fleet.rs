@@ -22,11 +22,11 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, Revision, phrase};
 use treekeeper_promotion::{ClusterBlocker, CommitRequest, Facts, Member};
+use treekeeper_status::ClusterStatus;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

@@ -13,10 +13,10 @@ use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::{ClusterStatus, Kind, StatusInputs};
 use treekeeper_model::{Problem, ZnodePath, whole_seconds};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_reconciler::Schedule;
+use treekeeper_status::{ClusterStatus, Kind, StatusInputs};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;
@@ -289,14 +289,14 @@ impl Snapshot {
     /// Returns the snapshot of a cluster whose first commit a hook has refused with this output.
     pub fn blocked(
         output: Vec<String>,
-        change: impl FnOnce(&mut treekeeper_core::status::reading::ReadingWithDrift),
+        change: impl FnOnce(&mut treekeeper_status::reading::ReadingWithDrift),
     ) -> Snapshot {
-        use treekeeper_core::observation::ReadingWithRecords;
-        use treekeeper_core::status::Attempt;
-        use treekeeper_core::status::drift::Drift;
-        use treekeeper_core::status::reading::ReadingWithDrift;
         use treekeeper_model::Revision;
         use treekeeper_model::cluster::ClusterReading;
+        use treekeeper_status::Attempt;
+        use treekeeper_status::drift::Drift;
+        use treekeeper_status::observation::ReadingWithRecords;
+        use treekeeper_status::reading::ReadingWithDrift;
         use treekeeper_sync::gate::Blocker;
         use treekeeper_sync::operation::{Outcome, Receipt};
         use treekeeper_sync::remedies::Command;

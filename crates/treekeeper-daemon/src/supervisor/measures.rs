@@ -12,8 +12,8 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::Service;
-use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::Revision;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 
 use super::samples::{Sampler, gauge};
@@ -338,11 +338,11 @@ impl DaemonMetrics {
 mod tests {
     use prometheus_client::encoding::text::encode;
     use treekeeper_app::git::GitError;
-    use treekeeper_core::observation::ReadingWithRecords;
-    use treekeeper_core::status::drift::{Drift, UnknownDrift};
-    use treekeeper_core::status::reading::HostReport;
     use treekeeper_model::Failure;
     use treekeeper_model::cluster::ClusterReading;
+    use treekeeper_status::drift::{Drift, UnknownDrift};
+    use treekeeper_status::observation::ReadingWithRecords;
+    use treekeeper_status::reading::HostReport;
     use treekeeper_sync::operation::Timestamp;
 
     use super::*;
@@ -364,7 +364,7 @@ mod tests {
         );
         report.hosts = vec![HostReport {
             repair_error: None,
-            state: treekeeper_core::status::hosts::HostState::Behind,
+            state: treekeeper_status::hosts::HostState::Behind,
             name: "a".to_owned(),
             version: None,
             behind,

@@ -1,13 +1,13 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_core::controller::daemon::Notice;
-use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::summary;
-use treekeeper_core::status::drift::Drift;
-use treekeeper_core::status::{Attempt, ClusterStatus, Kind};
 use treekeeper_model::listed;
 use treekeeper_reconciler::Role;
+use treekeeper_status::drift::Drift;
+use treekeeper_status::outcome::reasons::needs_another_commit;
+use treekeeper_status::{Attempt, ClusterStatus, Kind};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{
     Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, SourceFile, Text,
@@ -13,6 +12,7 @@ use treekeeper_model::{
 };
 use treekeeper_plan::{DriftFingerprint, Trim};
 use treekeeper_sources::{LayerLimits, Rules, merge_at};
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};

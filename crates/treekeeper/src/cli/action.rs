@@ -2,8 +2,8 @@
 
 use clap::Args;
 use treekeeper_app::service::check_action;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 
 use super::client::perform;

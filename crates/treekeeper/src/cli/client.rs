@@ -4,11 +4,11 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::engine::{Job, Updates};
 use treekeeper_app::files::private_file::random_key;
 use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
 use treekeeper_model::Problem;
 use treekeeper_plan::Secrets;
 use treekeeper_plan::json::PlanAnnotations;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::{Event, Receipt};
 

@@ -6,10 +6,10 @@
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::{Line, ending, follow_up, summary};
-use treekeeper_core::status::drift::{Drift, UnknownDrift};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_model::{listed, printable};
 use treekeeper_reconciler::Role;
+use treekeeper_status::drift::{Drift, UnknownDrift};
 use treekeeper_sync::operation::{Event, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 

@@ -6,10 +6,10 @@ use treekeeper_app::service::ClusterService;
 use treekeeper_app::session::on_writing_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::{Problem, ZnodePath};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 

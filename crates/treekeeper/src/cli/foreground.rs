@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use super::global::Global;
 use super::interrupt::Interrupts;

@@ -4,8 +4,8 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 /// The user pressed Ctrl-C or closed the terminal, or the process was asked to end.
 #[derive(Debug)]

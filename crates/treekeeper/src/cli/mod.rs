@@ -51,10 +51,10 @@ use std::process::ExitCode;
 
 use arguments::Arguments;
 use clap::CommandFactory;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::markdown;
 use treekeeper_core::report::problem::problem_reply;
 use treekeeper_model::{Failure, printable, unprintable};
+use treekeeper_status::outcome::exit::Exit;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {

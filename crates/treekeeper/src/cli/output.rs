@@ -6,11 +6,11 @@ use clap::ValueEnum;
 use serde_json::Value;
 use treekeeper_app::files::private_file::random_key;
 use treekeeper_app::service::{ActionResult, Answer, Detail, Format, Output, Printed, Query, View};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::{Line, ending};
 use treekeeper_model::{Problem, printable};
 use treekeeper_plan::Style;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::remedies::Command;
 

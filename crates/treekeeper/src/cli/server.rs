@@ -7,13 +7,13 @@ use treekeeper_app::config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_app::http::Authorities;
 use treekeeper_app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
 use treekeeper_app::service::{Query, View};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::{Problem, phrase, printable};
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::global::Global;

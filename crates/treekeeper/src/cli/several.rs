@@ -4,7 +4,6 @@ use clap::Args;
 use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::stage_named;
 use treekeeper_app::service::{Query, check_action, several};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
@@ -12,6 +11,7 @@ use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::action::ActionArgs;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::outcome::exit::Exit;
+use treekeeper_status::outcome::exit::Exit;
 
 /// A signal that terminates a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

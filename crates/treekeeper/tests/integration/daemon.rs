@@ -11,12 +11,12 @@ use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::config::Overrides;
 use treekeeper_app::settings::Settings as Configuration;
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::pauses::Hold;
 use treekeeper_reconciler::requests::action_name;
 use treekeeper_reconciler::{Drift, Schedule, Syncing};
+use treekeeper_status::ClusterStatus;
 use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, PauseBody, PauseEnd, ResumeBody, RollbackBody, SyncBody,
 };

@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 use treekeeper_adoption::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
 use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_core::report::capture::CaptureReport;
-use treekeeper_core::status::drift::Compared;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, printable};
 use treekeeper_plan::Change;
 use treekeeper_sources::Rules;
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::operation::Scope;
 use treekeeper_treefile::Diagnostic;
 

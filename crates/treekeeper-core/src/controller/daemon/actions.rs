@@ -6,6 +6,8 @@ use treekeeper_model::{ClusterVersion, Failure, Problem, Revision, Zxid};
 use treekeeper_reconciler::HealScope;
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
+use treekeeper_status::drift::Drift;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::{Depth, Outcome, Timestamp};
@@ -21,11 +23,9 @@ use crate::controller::rollback;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
-use crate::outcome::exit::Exit;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::{other_release, stopped_later};
-use crate::status::drift::Drift;
 
 /// An action that waits for the leader.
 pub(super) struct QueueEntry {

@@ -9,6 +9,8 @@ use treekeeper_model::{OnDrift, Problem, ZnodePath};
 use treekeeper_plan::acls::AclChange;
 use treekeeper_plan::{Change, Plan, SpareReason};
 use treekeeper_reconciler::{self as reconciler, Ending, Event, HealScope};
+use treekeeper_status::HEAL_WITHHELD;
+use treekeeper_status::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};
@@ -20,8 +22,6 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::report::ending::ended;
-use crate::status::HEAL_WITHHELD;
-use crate::status::drift::{Compared, Drift, UnknownDrift};
 
 /// The most drifted znodes that are published by name.
 const DRIFTED_MAX: usize = 1_000;

@@ -6,6 +6,7 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{ClusterDecision, SyncTarget};
 use treekeeper_reconciler::{Event, Role};
+use treekeeper_status::StatusInputs;
 use treekeeper_sync::operation::Timestamp;
 
 use super::process::{CancelOf, ConnectionOf, Process};
@@ -17,7 +18,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
-use crate::status::StatusInputs;
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {

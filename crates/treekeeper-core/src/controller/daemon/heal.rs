@@ -6,6 +6,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_plan::{Change, DriftFingerprint, Plan};
 use treekeeper_reconciler::{Event, HealScope, Heals};
+use treekeeper_status::drift::Compared;
+use treekeeper_status::outcome::reasons;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
 
@@ -17,10 +20,7 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::controller::store::records;
-use crate::outcome::reasons;
 use crate::report::ending;
-use crate::status::drift::Compared;
-use crate::status::reading::ReadingWithDrift;
 
 /// The most attempts at one heal. Each omits the changes for which the previous attempt was refused or denied.
 const ATTEMPTS_MAX: usize = 4;

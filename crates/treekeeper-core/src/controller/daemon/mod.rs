@@ -30,6 +30,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
+use treekeeper_status::StatusInputs;
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::operation::Timestamp;
 
 use self::actions::QueueEntry;
@@ -45,8 +47,6 @@ use super::runtime::Runtime;
 use super::service::Service;
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
-use crate::status::StatusInputs;
-use crate::status::drift::Compared;
 
 pub use actions::{aborted, queue};
 pub use notice::Notice;

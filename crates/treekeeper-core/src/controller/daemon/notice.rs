@@ -3,10 +3,10 @@
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Verdict, Wait};
 use treekeeper_reconciler::Role;
+use treekeeper_status::drift::Drift;
 use treekeeper_sync::operation::{Event, Receipt};
 
 use crate::report::audit::AuditEntry;
-use crate::status::drift::Drift;
 
 /// An event for the log.
 #[derive(Debug)]

@@ -11,6 +11,9 @@ use futures_util::future::{join, join3};
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, utc, whole_seconds};
 use treekeeper_reconciler::Work;
+use treekeeper_status::drift::{Drift, UnknownDrift};
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::{Busy, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
@@ -21,9 +24,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
-use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::ReadingWithDrift;
-use crate::status::{Busy, StatusInputs};
 
 /// The delay between two reads, and before the first.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);

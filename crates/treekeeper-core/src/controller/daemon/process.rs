@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use treekeeper_model::{Problem, Revision, ZnodePath};
 use treekeeper_reconciler::{Ending, Role, Schedule, Work};
+use treekeeper_status::StatusInputs;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::Receipt;
 
 use super::notice::Notice;
@@ -13,8 +15,6 @@ use crate::controller::membership::Membership;
 use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
 use crate::report::audit::AuditEntry;
-use crate::status::StatusInputs;
-use crate::status::reading::ReadingWithDrift;
 
 pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
 pub(super) type ConnectionOf<P> = <<P as Process>::Service as Service>::Connection;

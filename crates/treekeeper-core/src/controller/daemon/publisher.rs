@@ -10,12 +10,12 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Observed, ZnodePath};
 use treekeeper_promotion::{ClusterBlocker, ClusterHealth};
 use treekeeper_reconciler::Syncing;
+use treekeeper_status::{ReadOrder, StatusInputs};
 
 use super::process::{Process, Settings};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
-use crate::status::{ReadOrder, StatusInputs};
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
 const NOT_BLOCKING: [Code; 6] = [

@@ -9,6 +9,7 @@ use treekeeper_model::{Failure, Problem, Zxid, utc};
 use treekeeper_reconciler::replica::Elected;
 use treekeeper_reconciler::requests::Request;
 use treekeeper_reconciler::{Event, Holds, Moment, Role};
+use treekeeper_status::observation::ReadingWithRecords;
 use treekeeper_sync::exchange::{Client, Found};
 use treekeeper_sync::operation::Timestamp;
 
@@ -16,7 +17,6 @@ use super::actions::{QueueEntry, aborted};
 use super::process::{Process, Progress, SessionOf};
 use super::{Daemon, Notice};
 use crate::controller::runtime::Runtime;
-use crate::observation::ReadingWithRecords;
 
 /// How long unreadable pauses hold the daemon. Every read renews or ends the hold, so it only has to outlast a poll.
 const UNREADABLE_HOLD: Duration = Duration::from_secs(365 * 24 * 3600);

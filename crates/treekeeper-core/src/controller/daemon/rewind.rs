@@ -14,6 +14,7 @@ use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
 use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
 use treekeeper_secrets::masked_reason;
+use treekeeper_status::observation::Records;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::exchange::{Client, ReadNode, ZkReply, ZkRequest, update_own};
 use treekeeper_sync::intervention::{Command, Ending};
@@ -26,7 +27,6 @@ use crate::controller::last_state::LastState;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::{audit, pauses, records};
-use crate::observation::Records;
 use crate::report::conclusion::{ActionState, Conclusion};
 
 impl<P: Process> Daemon<P> {

@@ -2,10 +2,10 @@
 
 use treekeeper_promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_reconciler::{Event, Role};
+use treekeeper_status::observation::ReadingWithRecords;
 
 use super::process::Process;
 use super::{Daemon, Notice};
-use crate::observation::ReadingWithRecords;
 
 impl<P: Process> Daemon<P> {
     /// Wakes the watcher if it has work, and logs a verdict that the previous observation did not have.

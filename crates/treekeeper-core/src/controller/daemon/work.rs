@@ -7,6 +7,10 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::Problem;
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::{Ending, Event, HealScope, Work};
+use treekeeper_status::ClusterStatus;
+use treekeeper_status::drift::Compared;
+use treekeeper_status::observation::ReadingWithRecords;
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::exchange::Client as _;
 use treekeeper_sync::operation::{Mode, Timestamp};
 
@@ -22,10 +26,6 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
-use crate::observation::ReadingWithRecords;
-use crate::status::ClusterStatus;
-use crate::status::drift::Compared;
-use crate::status::reading::ReadingWithDrift;
 
 impl<P: Process> Daemon<P> {
     /// Runs a task to completion, and then reads the cluster unless the task only checked changes in the managed tree.

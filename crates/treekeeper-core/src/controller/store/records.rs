@@ -11,10 +11,10 @@ use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::{Observed, Problem, RecordFault};
 use treekeeper_promotion::Ledger;
 use treekeeper_reconciler::election::LEADER_PATH;
+use treekeeper_status::observation::{DaemonPresence, Records};
 use treekeeper_sync::exchange::{Found, ReadNode};
 
 use crate::controller::connection::ClusterClient;
-use crate::observation::{DaemonPresence, Records};
 
 /// Reads the records in one request.
 ///

@@ -8,14 +8,14 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{ClusterVersion, Observed, Problem, ZnodePath};
 use treekeeper_promotion::VerdictState;
+use treekeeper_status::drift::Compared;
+use treekeeper_status::observation::{ReadingWithRecords, Records};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
 use treekeeper_sync::operation::Depth;
 
 use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
-use crate::observation::{ReadingWithRecords, Records};
-use crate::status::drift::Compared;
 
 /// Observes a cluster as far as ACLs permit.
 ///

@@ -14,6 +14,8 @@ use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Problem, Revision, Zxid};
 use treekeeper_promotion::{CheckTimes, HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
+use treekeeper_status::drift::{Compared, Drift};
+use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 
@@ -24,8 +26,6 @@ use super::service::{Cancel, Run, Service, Session, Task};
 use super::steps::Steps;
 use super::store::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
-use crate::observation::DaemonPresence;
-use crate::status::drift::{Compared, Drift};
 
 pub use timer::CheckTimer;
 

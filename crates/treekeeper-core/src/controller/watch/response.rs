@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_promotion::{HEALTH_CHECK, OnFailure, Verdict};
+use treekeeper_status::outcome::reasons;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{self, Ending};
 use treekeeper_sync::operation::{Outcome, Receipt};
@@ -19,7 +20,6 @@ use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::{audit, follow_ups};
-use crate::outcome::reasons;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 

@@ -7,9 +7,9 @@ use serde::Serialize;
 use treekeeper_model::reindex::DocumentCount;
 use treekeeper_model::{printable, thousands};
 use treekeeper_solr::{Collection, DeclaredCollection};
+use treekeeper_status::ReindexReport;
 
 use crate::report::output::table::table;
-use crate::status::ReindexReport;
 
 /// The collections of a cluster.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]

@@ -10,10 +10,10 @@ use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::{named_commit, quoted_subject};
 use treekeeper_model::{Revision, brief_duration, counted, listed, phrase, printable};
 use treekeeper_plan::Counts;
+use treekeeper_status::drift::and_acls;
+use treekeeper_status::{STEP_FAILED, WITHHELD};
 
 use crate::report::hint::Invocation;
-use crate::status::drift::and_acls;
-use crate::status::{STEP_FAILED, WITHHELD};
 
 /// The deployments in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -8,10 +8,10 @@ use serde::Serialize;
 use treekeeper_convergence::rollout::{self, RolloutCondition};
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry, named_canaries};
 use treekeeper_model::{Phrase, counted, printable, whole_seconds};
+use treekeeper_status::hosts::HostState;
 use treekeeper_sync::gate::HostConvergence;
 
 use crate::report::output::table::table;
-use crate::status::hosts::HostState;
 
 /// The hosts of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

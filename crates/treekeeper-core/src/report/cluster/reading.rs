@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Phase};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
+use treekeeper_status::drift::Drift;
+use treekeeper_status::hosts::is_behind;
+use treekeeper_status::reading::ReadingWithDrift;
 
 use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
 use crate::report::lock::CandidateReport;
-use crate::status::drift::Drift;
-use crate::status::hosts::is_behind;
-use crate::status::reading::ReadingWithDrift;
 
 /// The most rows for hosts, and for denied znodes.
 const ROWS_MAX: usize = 10;

@@ -4,9 +4,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::{printable, whole_seconds};
+use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::gate::ConvergenceState;
-
-use crate::status::reading::ReadingWithDrift;
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

@@ -6,12 +6,12 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{CommandSpan, Phrase, Reason, counted, printable, utc};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_secrets::{masked_reason, masked_text};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
 use super::conclusion::{ActionState, Conclusion};
-use crate::outcome::OutcomeWord;
-use crate::outcome::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, Reply};
 use crate::report::{Line, Word};

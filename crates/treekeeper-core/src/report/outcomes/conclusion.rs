@@ -4,12 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use treekeeper_model::Revision;
+use treekeeper_status::outcome::exit::Exit;
+use treekeeper_status::outcome::reasons;
 use treekeeper_sync::intervention::Ending;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
-use crate::outcome::exit::Exit;
-use crate::outcome::reasons;
 use crate::report::{Line, ending, follow_up, interventions, summary};
 
 /// The state of an action.

@@ -7,28 +7,28 @@ use treekeeper_model::remedy::{Remedy, Retry};
 use treekeeper_model::{Allowed, Phrase, Revision};
 use treekeeper_plan::saved::StaleItem;
 use treekeeper_reconciler as reconciler;
+use treekeeper_status::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
 
 use super::check::ServerCheck;
 use super::follow_up;
-use crate::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
 use crate::report::base::BaseReport;
 
 pub use crate::report::cluster::backup::backup;
 use treekeeper_solr::{NeededReload, SchemaFinding};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
+use treekeeper_status::outcome::reasons::{codes, needs_another_commit, sentences, word};
+use treekeeper_status::{Attempt, next};
 use treekeeper_sync::remedies::{Command, sentence};
 
-use crate::outcome::OutcomeWord;
-use crate::outcome::exit::Exit;
-use crate::outcome::reasons::{codes, needs_another_commit, sentences, word};
 use crate::report::diagnostics::{self, NOTHING_WRITTEN};
 use crate::report::line::{self, Line, Word};
 use crate::report::lock::CandidateReport;
 use crate::report::reply::SCHEMA;
 use crate::report::snapshot::SnapshotReport;
-use crate::status::{Attempt, next};
 
 /// The most stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;
@@ -164,7 +164,7 @@ impl Ending {
     /// Returns the outcome of a command, in which a refused or owed reload counts as the outcome.
     pub fn of_command(receipt: &Receipt) -> Ending {
         let mut ending = Ending::of(receipt);
-        if let Some((exit, code, why)) = crate::outcome::exit::follow_up_failure(receipt) {
+        if let Some((exit, code, why)) = treekeeper_status::outcome::exit::follow_up_failure(receipt) {
             ending.outcome = if exit == Exit::Unknown {
                 OutcomeWord::Unknown
             } else {
@@ -251,7 +251,7 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
 /// Returns the lines that ask for these `[[allow]]` entries; none if there is no entry.
 pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>, is_of_base: bool) -> Vec<Line> {
     let mut lines = Vec::new();
-    for (introduction, entries) in crate::outcome::blockers::to_allow(entries, is_of_base) {
+    for (introduction, entries) in treekeeper_status::outcome::blockers::to_allow(entries, is_of_base) {
         lines.push(Line::Text(introduction.to_owned()));
         let templates = entries.into_iter().flat_map(Allowed::template);
         lines.extend(templates.map(|line| Line::Text(format!("  {line}"))));

@@ -2,9 +2,9 @@
 
 use treekeeper_model::printable;
 use treekeeper_solr::{NeededReload, named};
+use treekeeper_status::outcome::exit::follow_up_failure;
 use treekeeper_sync::operation::{FollowUpEnd, Receipt};
 
-use crate::outcome::exit::follow_up_failure;
 use crate::report::line::{Line, Word};
 
 const OWED_HINT: &str =

@@ -7,10 +7,10 @@ use treekeeper_model::{
     ClusterVersion, CommandLine, Failure, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
     short_version,
 };
+use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_sync::intervention::{Ending, Refusal};
 use treekeeper_sync::remedies::Command;
 
-use crate::outcome::OutcomeWord;
 use crate::report::line::{self, Line, Word};
 use crate::report::reply::{Messages, Reply};
 

@@ -3,10 +3,10 @@
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
 use treekeeper_reconciler::election::RELEASE;
+use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_sync::action::{Action, RollbackBody, SyncBody};
 use treekeeper_sync::remedies::{Command, sentences};
 
-use crate::outcome::OutcomeWord;
 use crate::report::conclusion::Conclusion;
 use crate::report::hint::Invocation;
 use crate::report::line::{Word, of_failure};

@@ -8,12 +8,12 @@ use treekeeper_model::{
 };
 use treekeeper_plan::display::{conflict_texts, escaped, kept_text, reverted_text};
 use treekeeper_plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
+use treekeeper_status::drift::and_acls;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::safe_steps;
 
 use crate::report::follow_up;
 use crate::report::line::Line;
-use crate::status::drift::and_acls;
 
 /// The most ACLs that are reported; more would hide the result.
 const ACLS_SHOWN_MAX: usize = 5;

@@ -5,9 +5,9 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
+use treekeeper_status::outcome::OutcomeWord;
 
 use super::line::Line;
-use crate::outcome::OutcomeWord;
 
 /// The version of the interface, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 3;

@@ -10,18 +10,18 @@ use treekeeper_plan::json::{PlanAnnotations, write_plan_with};
 use treekeeper_plan::{Change, DisplayOptions, LastWrite, Origin, Plan, Secrets, Style};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_secrets::{HashKey, SecretNames};
+use treekeeper_status::outcome::reasons;
+use treekeeper_status::{Attempt, next};
 use treekeeper_sync::action::{Reviewed, Step};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
-use crate::outcome::reasons;
 use crate::report::base::BaseReport;
 use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;
 use crate::report::snapshot::SnapshotReport;
-use crate::status::{Attempt, next};
 
 /// The kind of changes that a plan shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,16 +2,16 @@
 
 use treekeeper_model::subjects::named_commit;
 use treekeeper_model::{AllowKind, Revision, printable};
+use treekeeper_status::next;
+use treekeeper_status::outcome::blockers::without_hint_to_allow;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
-use crate::outcome::blockers::without_hint_to_allow;
-use crate::outcome::exit::Exit;
 use crate::report::base::BaseReport;
 use crate::report::follow_up::manual_reloads;
 use crate::report::{Line, check, ending, summary};
-use crate::status::next;
 
 impl MaskedPlan {
     /// Returns whether there is a plan to print as text.

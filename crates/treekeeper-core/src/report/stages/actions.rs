@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use treekeeper_model::Revision;
 use treekeeper_promotion::{Facts, Member, StageView};
+use treekeeper_status::{ClusterStatus, Kind};
 use treekeeper_sync::action::{Action, ActionKind, Step};
 use treekeeper_sync::gate::Blocker;
 
 use super::progress::{CommitProgress, CommitState, StageProgress};
-use crate::status::{ClusterStatus, Kind};
 
 /// The conditions under which no promotion deploys anything.
 const HOLDS: [Kind; 10] = [

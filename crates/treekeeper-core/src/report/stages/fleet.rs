@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable};
 use treekeeper_promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
+use treekeeper_status::observation::DaemonPresence;
+use treekeeper_status::outcome::exit::Exit;
+use treekeeper_status::{ClusterStatus, Condition, Health, HealthReason, Kind, State, SyncStatus};
 use treekeeper_sync::action::Action;
 
-use crate::observation::DaemonPresence;
-use crate::outcome::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;
 use crate::report::status::{NextStep, Quotations, next_steps};
-use crate::status::{ClusterStatus, Condition, Health, HealthReason, Kind, State, SyncStatus};
 
 /// A cluster with its status.
 type MemberStatus<'a> = (&'a Member, ClusterStatus);

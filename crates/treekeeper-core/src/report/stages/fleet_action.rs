@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, counted, listed, printable};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::ActionKind;
 
-use crate::outcome::OutcomeWord;
-use crate::outcome::exit::Exit;
 use crate::report::audit::AuditEntry;
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;

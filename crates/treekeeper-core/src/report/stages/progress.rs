@@ -9,15 +9,15 @@ use treekeeper_promotion::{
     ANOTHER_STAGE, Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict,
     VerdictState, Wait,
 };
+use treekeeper_status::Condition;
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 
-use crate::outcome::OutcomeWord;
-use crate::outcome::exit::Exit;
 use crate::report::conclusion::Conclusion;
 use crate::report::hint::Invocation;
 use crate::report::output::table::table;
 use crate::report::reply::{Messages, Reply};
 use crate::report::{Line, Word};
-use crate::status::Condition;
 
 /// The progress of one commit through the stages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -6,12 +6,12 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterState, Phase};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Revision, counted, printable};
+use treekeeper_status::ClusterStatus;
+use treekeeper_status::drift::Drift;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::report::age;
 use crate::report::cluster::reading::{Row, Rows};
-use crate::status::ClusterStatus;
-use crate::status::drift::Drift;
 
 /// The width of a row's text in a terminal of 80 columns.
 const WIDTH: usize = 70;

@@ -8,21 +8,21 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{CommandLine, Phrase, Revision, phrase, printable};
 use treekeeper_promotion::{FailedChange, Verdict};
+use treekeeper_status::drift::Drift;
+use treekeeper_status::hosts::MissingReport;
+use treekeeper_status::observation::DaemonPresence;
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::owed::FollowUpReport;
+use treekeeper_status::reading::{AheadReport, HostReport, ReadingWithDrift};
+use treekeeper_status::{Busy, ClusterStatus, Condition, Health, HeldBack, Kind, State, SyncStatus, next};
 use treekeeper_sync::action::{Step, StepKind};
 use treekeeper_sync::gate::HostConvergence;
 
-use crate::observation::DaemonPresence;
-use crate::outcome::OutcomeWord;
 use crate::report::hint::Invocation;
 use crate::report::hosts::{RolloutReport, skipped_canaries};
 use crate::report::lock::CandidateReport;
 use crate::report::reply::{Messages, Reply};
 use crate::report::times::Times;
-use crate::status::drift::Drift;
-use crate::status::hosts::MissingReport;
-use crate::status::owed::FollowUpReport;
-use crate::status::reading::{AheadReport, HostReport, ReadingWithDrift};
-use crate::status::{Busy, ClusterStatus, Condition, Health, HeldBack, Kind, State, SyncStatus, next};
 
 /// The status of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -1,4 +1,4 @@
-//! The status of a cluster as text, as JSON and for `monitor`. [`crate::status`] decides what it says.
+//! The status of a cluster as text, as JSON and for `monitor`. [`treekeeper_status`] decides what it says.
 
 mod commit_rows;
 mod json;

@@ -4,10 +4,10 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_convergence::monitor::{self, Finding, Level};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::{ClusterStatus, Health, HealthReason, Kind, SyncState, SyncStatus};
 
-use crate::outcome::OutcomeWord;
 use crate::report::reply::Reply;
-use crate::status::{ClusterStatus, Health, HealthReason, Kind, SyncState, SyncStatus};
 
 /// The JSON of `monitor`.
 #[derive(Serialize, JsonSchema)]

@@ -4,14 +4,13 @@ use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::{DataVersion, Failure, Observed, Revision};
 use treekeeper_plan::Counts;
+use treekeeper_status::drift::{Drift, UnknownDrift};
+use treekeeper_status::observation::ReadingWithRecords;
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::*;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
-
-use crate::observation::ReadingWithRecords;
-use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::ReadingWithDrift;
-use crate::status::*;
 
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";

@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Phrase, counted, listed, phrase};
 use treekeeper_promotion::VerdictState;
+use treekeeper_status::{ClusterStatus, HealthReason, HoldRow, Kind, SyncReason};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
@@ -12,7 +13,6 @@ use super::quotations::Quotations;
 use crate::report::age;
 use crate::report::cluster::reading::{Row, Rows, reading_rows};
 use crate::report::hint::Invocation;
-use crate::status::{ClusterStatus, HealthReason, HoldRow, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;

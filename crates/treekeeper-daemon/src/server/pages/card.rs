@@ -5,8 +5,8 @@
 use treekeeper_core::report::fleet::{ClusterReport, StageReport};
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::Quotations;
-use treekeeper_core::status::{ClusterStatus, Condition, Kind, ReindexReport, State};
 use treekeeper_model::{Phrase, Revision, counted, phrase};
+use treekeeper_status::{ClusterStatus, Condition, Kind, ReindexReport, State};
 use treekeeper_sync::action::Step;
 
 use super::commit::Commit;

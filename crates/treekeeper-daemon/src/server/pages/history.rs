@@ -65,7 +65,7 @@ pub(crate) async fn history(
                 .unwrap_or(0)
                 .max(1),
             is_converging: status.hosts_unknown().is_none()
-                && status.has(treekeeper_core::status::Kind::HostsConverging),
+                && status.has(treekeeper_status::Kind::HostsConverging),
             timeline,
             may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
         },

@@ -12,8 +12,8 @@ use serde::Deserialize;
 use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::hosts::{HostRow, HostsReport};
-use treekeeper_core::status::hosts::HostState;
 use treekeeper_model::{Phrase, SpanKind, phrase, short_version};
+use treekeeper_status::hosts::HostState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::reads::read;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use treekeeper_core::report::actions::StageActions;
 use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
+use treekeeper_status::ClusterStatus;
 use treekeeper_sync::action::{ActionKind, Role, Step};
 use treekeeper_sync::operation::Timestamp;
 

@@ -10,14 +10,14 @@ use axum::response::Response;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
 use treekeeper_core::report::status::Quotations;
-use treekeeper_core::status::hosts::HostState;
-use treekeeper_core::status::reading::HostReport;
-use treekeeper_core::status::{
-    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, HoldRow, Kind, ReindexReport,
-};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_promotion::FailedChange;
+use treekeeper_status::hosts::HostState;
+use treekeeper_status::reading::HostReport;
+use treekeeper_status::{
+    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, HoldRow, Kind, ReindexReport,
+};
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -350,7 +350,7 @@ fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
 
     let mut texts = Vec::new();
     let mut sides = Vec::new();
-    for reason in treekeeper_core::outcome::blockers::reasons(&poll.blockers) {
+    for reason in treekeeper_status::outcome::blockers::reasons(&poll.blockers) {
         // The page has already shown these.
         if [Code::STOPPED, Code::PINNED, Code::NOT_CONVERGED].contains(&reason.code)
             || (reason.code == Code::FAILED_COMMIT

@@ -9,11 +9,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::outcome::blockers;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::masked_plan::MaskedPlan;
-use treekeeper_core::status::capitalized;
 use treekeeper_model::{Phrase, Revision, counted};
+use treekeeper_status::capitalized;
+use treekeeper_status::outcome::blockers;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 

@@ -1,9 +1,9 @@
 //! The overview's table of Solr collections. A record that cannot be read is shown as unknown.
 
 use treekeeper_app::service::{Answer, Query};
-use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, Reload};
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed};
+use treekeeper_status::ClusterStatus;
 
 use super::reads::read_optional;
 use super::{BAD, GOOD, ROWS_MAX, WAIT};

@@ -13,12 +13,12 @@ use treekeeper_core::controller::daemon::{self, Notice, Observer, ObserverTask, 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::reading::ReadingWithDrift;
-use treekeeper_core::status::{ClusterStatus, Condition, Kind, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_reconciler::election::RELEASE;
 use treekeeper_reconciler::{Role, Work};
+use treekeeper_status::reading::ReadingWithDrift;
+use treekeeper_status::{ClusterStatus, Condition, Kind, StatusInputs};
 use treekeeper_sync::operation::{Outcome, Timestamp};
 
 use super::Fleet;

@@ -12,7 +12,6 @@ use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
@@ -20,6 +19,7 @@ use treekeeper_model::{DesiredTree, Failure, GitFailure, Intent, OnDrift, Proble
 use treekeeper_plan::TreeDigest;
 use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
 use treekeeper_solr as solr;
+use treekeeper_status::drift::Compared;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};

@@ -4,8 +4,8 @@
 use memkeeper::database::CreateMode;
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::{Connection as _, Run, Service as _, deploy};
-use treekeeper_core::status::Kind;
 use treekeeper_model::OnDrift;
+use treekeeper_status::Kind;
 use treekeeper_sync::action::{Action, Overrides, RollbackBody};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 

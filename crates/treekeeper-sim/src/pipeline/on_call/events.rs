@@ -4,9 +4,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::Restored;
-use treekeeper_core::status::Kind;
 use treekeeper_model::pauses::Hold;
 use treekeeper_promotion::VerdictState;
+use treekeeper_status::Kind;
 use treekeeper_sync::action::{Action, DrainBody, PauseBody, PauseEnd, ResumeBody, RollbackBody};
 use treekeeper_sync::gate::Expected;
 

@@ -5,10 +5,10 @@ use treekeeper_app::actor::actor;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::operate::harden::{Hardener, failure};
 use treekeeper_app::session::{on_session, on_writing_session};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

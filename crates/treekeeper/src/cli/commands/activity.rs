@@ -1,8 +1,8 @@
 //! `activity`: the daemon's recent events.
 
 use clap::Args;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

@@ -7,10 +7,10 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::agent::{self, Agent, Preview};
 use treekeeper_model::{Problem, printable};
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::flags::LegacyAgentArgs;
 use crate::cli::foreground::{end_by, report_checked};

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use treekeeper_app::service::Query;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

@@ -10,11 +10,11 @@ use treekeeper_app::inspect::inventory::{self, Inventory};
 use treekeeper_app::operate::create::{Creation, settled_cluster};
 use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_app::settings::Settings;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, counted};
 use treekeeper_solr::DeclaredCollection;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::in_clone::{self, Clusters, Purpose};

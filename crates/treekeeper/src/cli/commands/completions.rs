@@ -2,8 +2,8 @@
 
 use clap::Args;
 use clap_complete::Shell;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::reply::print_script;

@@ -9,8 +9,8 @@ use toml::Value;
 use treekeeper_app::config::{self, ConfigReport, Origin, ValueReport};
 use treekeeper_app::service::check;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::{Problem, printable};
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::{Global, flag_of};
 use crate::cli::reply::{self, print_ok, print_script};

@@ -6,8 +6,8 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::{Problem, shell_word};
+use treekeeper_status::outcome::exit::Exit;
 
 #[cfg(feature = "serve")]
 use crate::cli::demo::dashboard::Dashboard;

@@ -3,11 +3,11 @@
 use clap::Args;
 use treekeeper_app::doctor::{DoctorOptions, repository, zookeeper};
 use treekeeper_app::promotion::health_check;
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
 use treekeeper_core::report::reply::Reply;
 use treekeeper_model::{Failure, Problem};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::cli::global::Global;

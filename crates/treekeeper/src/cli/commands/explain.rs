@@ -4,9 +4,9 @@
 
 use clap::Args;
 use treekeeper_core::explain;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_model::{Problem, printable};
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::fold;
 use crate::cli::global::Global;

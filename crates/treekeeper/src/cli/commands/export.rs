@@ -21,8 +21,6 @@ use treekeeper_app::inspect::trees::TreeReader;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::reply::Reply;
@@ -32,6 +30,8 @@ use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
 use treekeeper_sources::{ExportedFiles, Rules};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_treefile::{Exported, LeftOut, PrintOptions, statements};
 

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_app::authoring::format::{self, CheckedFile, FormatResult, check_files};
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{Line, diagnostics};
 use treekeeper_model::{Problem, counted, printable};
 use treekeeper_secrets::SecretNames;
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile::{self as treefile, Diagnostic};
 
 use crate::cli::global::Global;

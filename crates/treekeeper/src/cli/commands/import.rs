@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use clap::Args;
 use treekeeper_app::authoring::edit::{ImportRequest, ImportedTree, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::edit;
 use crate::cli::flags::EditArgs;

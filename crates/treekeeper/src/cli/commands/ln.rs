@@ -2,8 +2,8 @@
 
 use clap::Args;
 use treekeeper_app::authoring::edit::link;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::change;
 use crate::cli::flags::EditArgs;

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use treekeeper_app::service::Query;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, LockBody};
 
 use crate::cli::action::ActionArgs;

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::children;
 use treekeeper_app::session::on_session;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::{Problem, printable};
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::reply;

@@ -7,8 +7,8 @@ use clap::{Args, Command};
 use clap_mangen::Man;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::{Problem, counted, printable};
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};

@@ -55,8 +55,8 @@ pub mod unpin;
 pub mod validate;
 
 use clap::Subcommand;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 

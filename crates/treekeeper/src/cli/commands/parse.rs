@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_app::files::source_file::{rules_for, source_file};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::reply::{Nothing, Reply};
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile as treefile;
 
 use crate::cli::global::Global;

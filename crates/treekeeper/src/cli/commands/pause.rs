@@ -2,10 +2,10 @@
 
 use clap::Args;
 use treekeeper_app::duration::until;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Problem, utc};
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd};
 use treekeeper_sync::operation::Timestamp;
 

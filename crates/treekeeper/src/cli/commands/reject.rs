@@ -1,8 +1,8 @@
 //! `reject`: withdraws a commit from promotion.
 
 use clap::Args;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 
 use crate::cli::global::Global;

@@ -1,10 +1,10 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::Problem;
 use treekeeper_model::pauses::Hold;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody};
 
 use crate::cli::action::ActionArgs;

@@ -2,9 +2,9 @@
 
 use clap::Args;
 use treekeeper_app::service::{Preview, Query};
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, Deployer, RollbackBody};
 
 use crate::cli::action::ActionArgs;

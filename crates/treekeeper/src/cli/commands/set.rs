@@ -9,9 +9,9 @@ use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::files::text_file::read_at_most;
 use treekeeper_app::inspect::resolve;
 use treekeeper_app::session::on_session;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::{change, replace};
 use crate::cli::flags::EditArgs;

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use treekeeper_app::settings::tokens;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::Problem;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::access::TokenHolder;
 use treekeeper_sync::action::Role;
 

@@ -5,13 +5,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{Problem, counted};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile::PrintOptions;
 
 use crate::cli::global::Global;

@@ -6,11 +6,11 @@ use clap::{Args, ValueEnum};
 use treekeeper_app::authoring::validate::TreeFiles;
 use treekeeper_app::authoring::worktree;
 use treekeeper_app::settings::Settings;
-use treekeeper_core::outcome::OutcomeWord;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{diagnostics, sarif};
 use treekeeper_model::{CommandLine, NAMED_MAX, Problem, listed};
+use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile::Label;
 
 use crate::cli::global::Global;

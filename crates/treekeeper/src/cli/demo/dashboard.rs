@@ -8,9 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use treekeeper_app::session::on_session;
 use treekeeper_app::zk;
 use treekeeper_convergence::roster::remember_host;
-use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
 use treekeeper_model::{Problem, Text, Value, ZnodePath, utc};
+use treekeeper_status::outcome::exit::Exit;
 
 use super::stage::DemoEnvironment;
 use crate::cli::runtime::block_on_to_the_end;

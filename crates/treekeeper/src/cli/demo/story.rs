@@ -79,7 +79,7 @@ pub enum Show {
 use HostsCondition::{Canary, Converged, Stopped};
 use Show::{All, First, Last};
 use StoryStep::{AwaitLine, Edit, Multiply, Run, See, Serve, Slow, Start};
-use treekeeper_core::outcome::exit::Exit;
+use treekeeper_status::outcome::exit::Exit;
 
 /// The whole story, in order.
 pub const STORY: &[Chapter] = &[

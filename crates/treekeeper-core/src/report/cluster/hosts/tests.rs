@@ -2,9 +2,9 @@
 
 use treekeeper_model::cluster::{Drained, HostRecords, HostsNode, Rollout};
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
+use treekeeper_status::observation::ReadingWithRecords;
 
 use super::*;
-use crate::observation::ReadingWithRecords;
 
 const NOW: &str = "2026-01-02T04:00:00Z";
 
@@ -137,8 +137,8 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
         panic!("no rollout")
     };
     rollout.skipped = vec!["db-1".to_owned()];
-    let drift = crate::status::drift::Drift::Known(Default::default());
-    let status = crate::status::reading::ReadingWithDrift::of(
+    let drift = treekeeper_status::drift::Drift::Known(Default::default());
+    let status = treekeeper_status::reading::ReadingWithDrift::of(
         ReadingWithRecords::without_records(reading.clone()),
         drift,
         Timestamp::UNIX_EPOCH,

@@ -3,10 +3,10 @@
 use treekeeper_model::cluster::{HostsNode, StateNode};
 use treekeeper_model::{DataVersion, Observed, Text};
 use treekeeper_plan::Counts;
+use treekeeper_status::drift::UnknownDrift;
+use treekeeper_status::observation::ReadingWithRecords;
 
 use super::*;
-use crate::observation::ReadingWithRecords;
-use crate::status::drift::UnknownDrift;
 
 fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
     let data = format!("{{\"version\":{version}}}");

@@ -16,6 +16,8 @@ use treekeeper_model::subjects::named_commit;
 use treekeeper_model::{Allowed, Failure, NAMED_BRIEF_MAX, Phrase, counted};
 use treekeeper_plan::display::{summary, write_plan};
 use treekeeper_plan::{DisplayOptions, Plan};
+use treekeeper_status::next;
+use treekeeper_status::outcome::blockers;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal};
 use treekeeper_sync::remedies::{Command, REST_SHOWN_BY, orphans_go_by, sentences};
@@ -24,10 +26,8 @@ use treekeeper_treefile::Diagnostic;
 use self::fence::BoundedText;
 use self::inline::{prose, sentence, span};
 use super::plan::PlanView;
-use crate::outcome::blockers;
 use crate::report::check::accepted;
 use crate::report::hint::{Invocation, Scope};
-use crate::status::next;
 
 /// The whole verdict on a commit without a change, a warning or an error. CI jobs compare the first line with it.
 const NOTHING_TO_REVIEW: &str = "Passed: nothing changes";

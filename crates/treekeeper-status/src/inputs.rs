@@ -15,7 +15,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
-use crate::status::reading::ReadingWithDrift;
+use crate::reading::ReadingWithDrift;
 
 /// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.
 ///

@@ -13,9 +13,9 @@ use super::daemon;
 use super::drift::OVERWRITES;
 use super::holds::{check_for_relapse, end_of};
 use super::situation::{Situation, without_plan};
-use crate::status::attempt::Attempt;
-use crate::status::condition::{Condition, Kind, NextCommit};
-use crate::status::inputs::HeldBack;
+use crate::attempt::Attempt;
+use crate::condition::{Condition, Kind, NextCommit};
+use crate::inputs::HeldBack;
 
 /// Returns the step that finishes an interrupted command, if a plain sync would lack some of its options.
 pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {

@@ -9,8 +9,8 @@ use treekeeper_sync::action::Role;
 
 use super::reading_sentence::reading_sentence;
 use crate::observation::DaemonPresence;
-use crate::status::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
-use crate::status::{ClusterStatus, Condition, Kind, State, next};
+use crate::sentence::{CREDENTIAL_HIDES_COMMITS, UNSIGNED_STOP};
+use crate::{ClusterStatus, Condition, Kind, State, next};
 
 /// The two ways out of a daemon that is down.
 pub const DAEMON_DOWN_HINT: &str =

@@ -7,7 +7,7 @@ use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody, Step, Sub
 use treekeeper_sync::remedies::safe_steps::{self, push_fix};
 
 use super::situation::Situation;
-use crate::status::condition::{Condition, Kind};
+use crate::condition::{Condition, Kind};
 
 /// Returns the step that lifts a hold; `None` for any other condition.
 pub fn lifting(hold: &Condition) -> Option<Step> {

@@ -1,6 +1,10 @@
 //! The status of a cluster: the conditions that follow from its observations, and the next steps that follow from them.
 //!
-//! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists.
+//! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists. This
+//! crate is pure, and knows neither those layouts nor how the observations are made.
+//!
+//! Start with [`ClusterStatus`], which derives each [`Condition`] from the [`StatusInputs`]. [`observation`] is one
+//! reading of a cluster, [`next`] has the steps, and [`outcome`] gives the result of an operation its exit code.
 
 mod attempt;
 mod briefing;
@@ -12,6 +16,8 @@ pub mod hosts;
 mod inputs;
 mod mentions;
 pub mod next;
+pub mod observation;
+pub mod outcome;
 pub mod owed;
 mod parts;
 pub mod reading;
@@ -42,10 +48,10 @@ use treekeeper_promotion::{Comparison, FailedChange, Verdict};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
 
+use crate::drift::{Drift, UnknownDrift};
+use crate::hosts::MissingReport;
 use crate::observation::DaemonPresence;
-use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::hosts::MissingReport;
-use crate::status::reading::{HostReport, ReadingWithDrift};
+use crate::reading::{HostReport, ReadingWithDrift};
 
 /// The status of a cluster.
 #[derive(Clone, Debug)]

@@ -4,8 +4,8 @@ use treekeeper_model::cluster::StopNote;
 use treekeeper_model::{Phrase, counted, phrase};
 
 use super::reading_sentence::reading_sentence;
-use crate::status::reading::ReadingWithDrift;
-use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
+use crate::reading::ReadingWithDrift;
+use crate::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str =

@@ -12,11 +12,11 @@ use treekeeper_sync::gate::{Blame, Blocker, Recurrence, UndoneChange};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit, NoDaemon};
 use super::inputs::{HeldBack, StatusInputs};
+use crate::condition::BrokenHosts;
+use crate::drift::{Drift, UnknownDrift};
 use crate::observation::DaemonPresence;
 use crate::outcome::OutcomeWord;
-use crate::status::condition::BrokenHosts;
-use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::ReadingWithDrift;
+use crate::reading::ReadingWithDrift;
 
 /// Returns every condition that holds, in the order of their kinds.
 pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {

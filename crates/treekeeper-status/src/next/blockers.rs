@@ -11,8 +11,8 @@ use treekeeper_sync::remedies::{Command, overrides_of};
 use super::drift::OVERWRITES;
 use super::recovery::FIXED_ELSEWHERE;
 use super::situation::{Situation, without_plan};
-use crate::status::attempt::Attempt;
-use crate::status::condition::Kind;
+use crate::attempt::Attempt;
+use crate::condition::Kind;
 
 /// Ends a step of a status that leads to a push, which the next status does not see by itself.
 const THEN_FETCH: &str = ", then run `status --fetch`";

@@ -14,8 +14,8 @@ use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 
 use super::attempt::Attempt;
 use super::inputs::HeldBack;
+use crate::drift::{Drift, UnknownDrift};
 use crate::observation::DaemonPresence;
-use crate::status::drift::{Drift, UnknownDrift};
 
 /// A fact about a cluster that an operator should know. The variants are in the order of their next steps.
 #[derive(Clone, Debug, PartialEq, Eq, EnumDiscriminants)]

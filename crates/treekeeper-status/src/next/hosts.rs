@@ -10,7 +10,7 @@ use treekeeper_sync::remedies::safe_steps::{await_hosts, safe_steps};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::situation::Situation;
-use crate::status::condition::{BrokenHosts, Condition, Kind};
+use crate::condition::{BrokenHosts, Condition, Kind};
 
 impl Situation<'_> {
     /// Returns the steps of a condition of the hosts. Over a failed tree, they would only spread it.

@@ -5,8 +5,8 @@ use treekeeper_promotion::Wait;
 use treekeeper_sync::action::{Action, Deployer, Overrides, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
+use crate::condition::{Condition, Kind, NoDaemon};
 use crate::observation::DaemonPresence;
-use crate::status::condition::{Condition, Kind, NoDaemon};
 
 /// The holds under which a daemon deploys nothing.
 const HOLDS: [Kind; 5] = [

@@ -23,11 +23,11 @@ use treekeeper_sync::action::{Deployer, Step, Subject};
 use treekeeper_sync::remedies::Command;
 use treekeeper_sync::remedies::safe_steps::{push_fix, safe_steps};
 
+use crate::attempt::Attempt;
+use crate::condition::{Condition, Kind};
+use crate::drift::UnknownDrift;
+use crate::inputs::HeldBack;
 use crate::observation::DaemonPresence;
-use crate::status::attempt::Attempt;
-use crate::status::condition::{Condition, Kind};
-use crate::status::drift::UnknownDrift;
-use crate::status::inputs::HeldBack;
 
 pub use drift::{for_drift, for_reported_acls};
 pub use holds::{end_of, lifting};

@@ -5,8 +5,8 @@ use treekeeper_promotion::{RetryScope, Wait};
 use treekeeper_sync::action::{Override, Overrides, RollbackBody, Step, StepAction, Subject};
 use treekeeper_sync::gate::Blocker;
 
-use crate::status::attempt::Attempt;
-use crate::status::condition::{Condition, FailedTree, Kind, NextCommit, NoDaemon};
+use crate::attempt::Attempt;
+use crate::condition::{Condition, FailedTree, Kind, NextCommit, NoDaemon};
 
 /// The conditions of a cluster, since the steps of each depend on the others.
 pub(super) struct Situation<'a> {

@@ -9,7 +9,7 @@ use treekeeper_sync::remedies::safe_steps::{self, push_fix};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::situation::Situation;
-use crate::status::condition::{Cause, FailedTree, Kind};
+use crate::condition::{Cause, FailedTree, Kind};
 
 const FALSE_ALARM: &str = "if the failure was a false alarm, retry";
 pub(super) const FIXED_ELSEWHERE: &str =

@@ -9,7 +9,4 @@
 
 pub mod admission;
 pub mod controller;
-pub mod explain;
-pub mod notification;
-pub mod report;
 pub mod znode_path;

@@ -6,11 +6,11 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use treekeeper_adoption::{Additions, NEW_SETTINGS, mount_section};
-use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     Layout, Mount, NAMED_MAX, Problem, SharedBytes, ZnodePath, file_path, listed, printable,
 };
+use treekeeper_report::acl_rules::ExportedRules;
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;

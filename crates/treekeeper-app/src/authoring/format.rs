@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tempfile::NamedTempFile;
-use treekeeper_core::report::diagnostics;
-use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
 use treekeeper_model::{Problem, SourceFile};
+use treekeeper_report::diagnostics;
+use treekeeper_report::files::{FileForm, FileReport, FormatReport};
 use treekeeper_secrets::SecretNames;
 use treekeeper_treefile::{self as treefile, Diagnostic, ParseLimits};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::report::base::{BaseReport, ReviewedCommits};
 use treekeeper_model::{Problem, Revision, printable, quoted};
+use treekeeper_report::base::{BaseReport, ReviewedCommits};
 use treekeeper_sync::operation::KnownCommits;
 
 use super::worktree::{Worktree, candidates};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::report::diagnostics;
-use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
+use treekeeper_report::diagnostics;
+use treekeeper_report::files::ValidationReport;
 use treekeeper_secrets::SecretNames;
 use treekeeper_solr as solr;
 use treekeeper_sources::validation::{Finding, Rule, Sources, json_faults};

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use treekeeper_core::report::findings::Finding;
 use treekeeper_model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::{LiveTree, Observed, ZnodePath, counted, listed, phrase, printable};
+use treekeeper_report::findings::Finding;
 use treekeeper_status::DAEMON_DOWN_HINT;
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::operation::{Restricted, Scope};

@@ -1,11 +1,11 @@
 //! Checks the ACLs of treekeeper's own znodes, the hosts' znode and the locks.
 
-use treekeeper_core::report::enforcement::Enforcement;
-use treekeeper_core::report::findings::Finding;
 use treekeeper_model::acl::{CREATE, DELETE, READ, WRITE};
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::hardening::{Hardening, HardeningArea};
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_report::enforcement::Enforcement;
+use treekeeper_report::findings::Finding;
 
 use crate::operate::harden::Hardener;
 use crate::zk::{OwnZnode, Session, ZkError};

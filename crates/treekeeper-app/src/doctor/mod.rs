@@ -12,13 +12,13 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
-use treekeeper_core::report::enforcement::Enforcement;
-use treekeeper_core::report::findings::{Finding, Level};
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{DesiredTree, Problem, ZnodePath, counted, printable};
+use treekeeper_report::enforcement::Enforcement;
+use treekeeper_report::findings::{Finding, Level};
 use treekeeper_sources::{self as layer, Rules};
 use treekeeper_status::observation::ReadingWithRecords;
 use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};

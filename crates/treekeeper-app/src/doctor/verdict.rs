@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use treekeeper_core::report::findings::Finding;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::{brief_duration, printable};
+use treekeeper_report::findings::Finding;
 
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 
@@ -300,7 +300,7 @@ pub fn identity(identities: Option<Vec<Identity>>) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_core::report::findings::Level;
+    use treekeeper_report::findings::Level;
 
     use super::*;
     use crate::zk::ServerFacts;

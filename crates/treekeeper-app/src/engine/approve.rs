@@ -1,7 +1,7 @@
 //! Runs the `[[before_sync]]` commands that may refuse a plan.
 
-use treekeeper_core::report::plan::masked_json;
 use treekeeper_model::printable;
+use treekeeper_report::plan::masked_json;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::ApprovalRequest;
 

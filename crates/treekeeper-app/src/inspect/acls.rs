@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls};
 use treekeeper_model::acl::Identity;
 use treekeeper_model::{Subtrees, ZnodePath};
+use treekeeper_report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls};
 use treekeeper_sync::operation::Scope;
 
 use super::Subtree;

@@ -4,10 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_core::report::blame::{
-    BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
-    UndefinedProperty, UndefinedWord, UndefinedZnode,
-};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
@@ -15,6 +11,10 @@ use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, SourceFile, Text, Value,
     ZnodePath, counted, decode, file_path, printable, utc,
+};
+use treekeeper_report::blame::{
+    BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
+    UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
 use treekeeper_sources::{self as layer, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_sync::operation::{KnownCommits, Timestamp};

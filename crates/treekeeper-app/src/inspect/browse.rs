@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
 use treekeeper_plan::text_view::NumberedLine;
+use treekeeper_report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_secrets::Neighbors;
 use treekeeper_solr::SolrCloud;
 use treekeeper_sync::operation::{Depth, Scope};

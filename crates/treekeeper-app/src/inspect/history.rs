@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::controller::store::{follow_ups, records, status};
-use treekeeper_core::report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
 use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};
@@ -12,6 +11,7 @@ use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths};
 use treekeeper_plan::{Change, Plan, between};
 use treekeeper_promotion::{CommitChange, FailedChange, VerdictState};
+use treekeeper_report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 

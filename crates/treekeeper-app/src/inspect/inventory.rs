@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use treekeeper_core::controller::store::follow_ups;
-use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_model::{Problem, ZnodePath, printable};
+use treekeeper_report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_solr::{DeclaredCollection, SolrCloud};
 use treekeeper_status::ReindexReport;
 use treekeeper_status::drift::Compared;

@@ -19,12 +19,12 @@ pub(super) mod znode_comparison;
 use std::collections::BTreeMap;
 
 use treekeeper_adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
-use treekeeper_core::report::exposure::Exposure;
 use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_report::exposure::Exposure;
 use treekeeper_secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_sources::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sync::operation::Scope;

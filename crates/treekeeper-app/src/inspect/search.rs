@@ -1,9 +1,9 @@
 //! Searches the paths and the shown data of the managed znodes. Masked values are not searched, because a hit would
 //! confirm a guess.
 
-use treekeeper_core::report::znode::{Hit, HitLine, SearchReport};
 use treekeeper_model::{Problem, decode, printable};
 use treekeeper_plan::text_view::{NumberedLine, numbered_lines_among};
+use treekeeper_report::znode::{Hit, HitLine, SearchReport};
 use treekeeper_sync::operation::Scope;
 
 use super::browse::readable_cluster;

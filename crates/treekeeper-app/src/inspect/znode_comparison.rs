@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::report::blame::{LiveWord, PlaceReport, PropertyReport};
 use treekeeper_model::{DesiredTree, Properties, Text, Value, ZnodePath, decode, encode, printable};
 use treekeeper_plan::display::property_text;
 use treekeeper_plan::text_view::numbered_lines;
 use treekeeper_plan::{DisplayOptions, Secrets};
+use treekeeper_report::blame::{LiveWord, PlaceReport, PropertyReport};
 use treekeeper_secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_sources::{NodeOrigins, Origin};
 

@@ -5,8 +5,8 @@ use treekeeper_core::controller::store::audit::in_time;
 pub use treekeeper_core::controller::store::audit::{
     action, log, record, record_or_warn, record_unless_foreign,
 };
-use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::Problem;
+use treekeeper_report::audit::AuditEntry;
 
 use crate::runtime::Tokio;
 use crate::zk::{Session, SessionOptions};

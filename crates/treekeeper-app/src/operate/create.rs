@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::{ActionState, Conclusion};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::SecretNames;
 use treekeeper_solr::{self as solr, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 use treekeeper_sync::operation::Depth;

@@ -1,8 +1,5 @@
 //! Compares the ACLs of treekeeper's own znodes, the hosts' znode and the locks with `[acl.hardening]`, and applies them.
 
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::hardening::{Difference, HardeningReport, root_advice};
 use treekeeper_model::acl::{ALL, Acl, Identity};
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
@@ -10,6 +7,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
 use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
 use treekeeper_model::{NAMED_DETAILED_MAX, Problem, ZnodePath, listed, printable};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::hardening::{Difference, HardeningReport, root_advice};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::operation::{Depth, Timestamp};
 

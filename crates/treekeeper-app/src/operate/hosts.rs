@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_convergence::roster::{RosterUpdate, forget_host, free_role_of, leave_rollout, remember_host};
 use treekeeper_convergence::slots::free_slots_of;
-use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_model::cluster::{Drained, RosterEntry};
 use treekeeper_model::code::Code;
 use treekeeper_model::{PathError, Problem, Revision, check_name, printable, quoted, utc};
+use treekeeper_report::hosts::HostsReport;
 use treekeeper_sync::action::DrainBody;
 use treekeeper_sync::gate::{Expected, HostConvergence, HostRules};
 use treekeeper_sync::operation::{Depth, Timestamp};

@@ -1,11 +1,11 @@
 //! Lists the candidates in the queues of the cluster lock, and removes a candidate.
 
-use treekeeper_core::report::lock::{Addresses, BreakReport, LockReport, role};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::code::Code;
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::remedy::CandidateRemedy;
 use treekeeper_model::{Problem, printable};
+use treekeeper_report::lock::{Addresses, BreakReport, LockReport, role};
 
 use crate::zk::{self, CandidateRemoval, Session, SessionOptions};
 

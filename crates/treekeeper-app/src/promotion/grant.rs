@@ -1,13 +1,13 @@
 //! `approve`, `promote`, `reject` and `retry`: stores a person's decision in the clusters of its stages, and in their audit logs.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::{Line, Word};
 use treekeeper_secrets::masked_reason;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;

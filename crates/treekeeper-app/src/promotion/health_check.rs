@@ -7,9 +7,9 @@ use std::time::Duration;
 use hyper::Method;
 use tokio::sync::Mutex;
 use treekeeper_core::controller::Written;
-use treekeeper_core::report::findings::Finding;
 use treekeeper_model::{Problem, Revision, quoted};
 use treekeeper_promotion::{Stage, WatchRules};
+use treekeeper_report::findings::Finding;
 use treekeeper_secrets::SecretNames;
 
 use crate::config::Config;

@@ -7,13 +7,13 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::watch::{CheckTimer, Watch};
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::progress::CommitProgress;
-use treekeeper_core::report::{Line, Word, follow_up, summary};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
 use treekeeper_promotion::{HostsState, Verdict, VerdictState};
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::progress::CommitProgress;
+use treekeeper_report::{Line, Word, follow_up, summary};
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::exit::Exit;
 

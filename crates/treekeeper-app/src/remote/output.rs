@@ -1,8 +1,8 @@
 //! Requests the rendered output of a read-only command from a daemon.
 
 use serde::Deserialize;
-use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_model::Problem;
+use treekeeper_report::hint::{Invocation, Scope};
 
 use super::DaemonClient;
 use crate::service::{Printed, Query, View};

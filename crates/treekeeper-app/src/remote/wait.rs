@@ -1,10 +1,10 @@
 //! `sync --wait` through a daemon.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::published::Published;
-use treekeeper_core::report::status::NextStep;
 use treekeeper_promotion::{HostsState, Verdict};
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::published::Published;
+use treekeeper_report::status::NextStep;
 
 use super::{DaemonClient, parsed};
 use crate::promotion::wait::{DeploymentState, Wait, add_next_steps, needs_next_steps};

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use treekeeper_core::report::history::{CommitReport, Commits};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Layers, Revision, history, utc};
+use treekeeper_report::history::{CommitReport, Commits};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Timestamp;
 

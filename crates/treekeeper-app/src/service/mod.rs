@@ -26,10 +26,10 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::Trigger;
-use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, StageRecord};
+use treekeeper_report::summary::CHANGES_SHOWN_MAX;
 
 use super::actor::actor;
 use super::repository::Repository;

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
-use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_plan::saved::SavedOptions;
 use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
+use treekeeper_report::snapshot::SnapshotReport;
 use treekeeper_sync::operation::{Event, Mode, Timestamp};
 
 use super::ClusterService;

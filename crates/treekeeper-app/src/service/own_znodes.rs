@@ -1,12 +1,12 @@
 //! The actions that only change one of treekeeper's own znodes: pauses, drains, and the removal of hosts and lock entries.
 
 use serde::Serialize;
-use treekeeper_core::report::Line;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::interventions::{self, HostChange};
-use treekeeper_core::report::reply::Reply;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::{Problem, Reason};
+use treekeeper_report::Line;
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::interventions::{self, HostChange};
+use treekeeper_report::reply::Reply;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};

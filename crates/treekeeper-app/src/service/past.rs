@@ -1,9 +1,9 @@
 //! Answers the queries about past deployments and commits.
 
-use treekeeper_core::report::history::{Commits, KnownDeployment};
-use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::history::Kind;
 use treekeeper_model::{Problem, Revision};
+use treekeeper_report::history::{Commits, KnownDeployment};
+use treekeeper_report::masked_plan::MaskedPlan;
 
 use super::answer::Answer;
 use super::{ClusterService, blocking};

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use serde_json::Value;
-use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::Problem;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;

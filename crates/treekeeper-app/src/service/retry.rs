@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 use treekeeper_core::controller::Service as _;
 use treekeeper_core::controller::store::{ledger, records};
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::{Line, interventions};
 use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Problem};
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::{Line, interventions};
 use treekeeper_sync::action::CommitBody;
 
 use super::{ActionResult, ClusterService, Run};

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::report::base::{BaseReport, ReviewedCommits};
-use treekeeper_core::report::ending::Ending;
-use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};
 use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_report::base::{BaseReport, ReviewedCommits};
+use treekeeper_report::ending::Ending;
+use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_solr as solr;
 use treekeeper_status::outcome::reasons::needs_another_commit;
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};

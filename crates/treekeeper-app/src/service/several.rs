@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::rollback::Target;
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
 use treekeeper_model::Problem;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_promotion::{Facts, Member};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::ActionState;
+use treekeeper_report::fleet_action::{ClusterAction, FleetActionReport};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 

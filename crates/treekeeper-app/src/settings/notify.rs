@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strum::VariantArray;
-use treekeeper_core::notification::{Event, Sink, Subscription};
 use treekeeper_model::Problem;
+use treekeeper_report::notification::{Event, Sink, Subscription};
 
 use crate::config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
 use crate::http::Address;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_core::report::findings::Finding;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_report::findings::Finding;
 use treekeeper_solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 use treekeeper_sync::exchange::Client;
 

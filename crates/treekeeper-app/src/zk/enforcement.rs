@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::report::enforcement::Enforcement;
 use treekeeper_model::acl::{Acl, READ};
 use treekeeper_model::{ZnodePath, printable};
+use treekeeper_report::enforcement::Enforcement;
 
 use super::{Session, SessionOptions, ZkError, child_names, identities, read_acls, top_level};
 

@@ -8,10 +8,9 @@ use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{Intent, OnDrift, Problem, Revision};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_promotion::SyncTarget;
+use treekeeper_report::problem::repair_must_overwrite;
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::Mode;
-
-use crate::report::problem::repair_must_overwrite;
 
 /// The parameters and permissions of one sync.
 #[derive(Clone, Debug, Default)]

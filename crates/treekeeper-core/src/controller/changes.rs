@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use strum::{IntoStaticStr, VariantArray};
+use treekeeper_report::status::looks_like;
 use treekeeper_status::ClusterStatus;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::Timestamp;
-
-use crate::report::status::looks_like;
 
 /// A part of the published state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]

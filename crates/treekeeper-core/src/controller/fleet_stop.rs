@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use treekeeper_model::Problem;
 use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{Command, Ending};
 
@@ -14,7 +15,6 @@ use super::runtime::Runtime;
 use super::service::{Cancel, Service};
 use super::store::{pauses, records};
 use crate::admission::StopResult;
-use crate::report::conclusion::Conclusion;
 
 /// The most clusters that [`poll`] connects to, since all clusters of a large fleet may return at once.
 const LOOKED_AT_MAX: usize = 8;

@@ -2,6 +2,8 @@
 
 use treekeeper_model::Problem;
 use treekeeper_plan::Plan;
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
@@ -11,8 +13,6 @@ use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
 use super::store::{audit, ledger, records};
-use crate::report::audit::AuditEntry;
-use crate::report::conclusion::Conclusion;
 
 /// The treatment of the steps that earlier operations have left owed, by an operation that writes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use treekeeper_model::pauses::{Hold, Pause, RESTORED};
 use treekeeper_model::{Problem, ZnodePath, utc};
+use treekeeper_report::Line;
 use treekeeper_secrets::masked_reason;
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
@@ -12,7 +13,6 @@ use super::operate::{Backlog, operate};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::store::pauses;
-use crate::report::Line;
 
 /// How long self-healing skips restored znodes, which leaves time to commit them.
 const PAUSE: Duration = Duration::from_secs(3_600);

@@ -11,6 +11,7 @@ use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 use treekeeper_model::{Failure, GitFailure, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
 use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member};
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms, ReloadResults};
 use treekeeper_status::drift::Compared;
 use treekeeper_status::observation::Records;
@@ -24,7 +25,6 @@ use super::last_state::LastState;
 use super::runtime::Runtime;
 use super::written::Written;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
-use crate::report::conclusion::Conclusion;
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;

@@ -10,9 +10,9 @@ use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_convergence::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, Failed};
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::{ClusterVersion, DataVersion, Problem, Value};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::Timestamp;
 

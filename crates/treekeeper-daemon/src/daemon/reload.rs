@@ -10,8 +10,8 @@ use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::notify::Recipient;
 use treekeeper_app::settings::principals::Principals;
 use treekeeper_app::system;
-use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_model::Problem;
+use treekeeper_report::activity::ActivityKind;
 
 use super::Log;
 use super::clusters::Clusters;

@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use treekeeper_app::config::ForgeKey;
 use treekeeper_app::http::Call;
 use treekeeper_app::settings::notify::Forge;
-use treekeeper_core::notification::{CommitStatus, DeliveryOutcome, Progress};
 use treekeeper_model::hex;
+use treekeeper_report::notification::{CommitStatus, DeliveryOutcome, Progress};
 
 /// The longest key that Bitbucket accepts.
 const KEY_MAX: usize = 40;

@@ -21,11 +21,11 @@ use treekeeper_app::progress::NOTE;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_app::zk::{SessionOptions, ZkError};
-use treekeeper_core::notification::{
+use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::hint::Invocation;
+use treekeeper_report::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
 };
-use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::hint::Invocation;
 use treekeeper_status::Kind;
 use treekeeper_sync::operation::Timestamp;
 

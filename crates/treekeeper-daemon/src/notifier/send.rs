@@ -10,7 +10,7 @@ use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use treekeeper_app::http::{Address, Call, Client};
 use treekeeper_app::program::{Output, Program};
 use treekeeper_app::settings::notify::Channel;
-use treekeeper_core::notification::{Content, DeliveryOutcome, Message, News, Notification, chat_text};
+use treekeeper_report::notification::{Content, DeliveryOutcome, Message, News, Notification, chat_text};
 use treekeeper_secrets::hmac;
 use treekeeper_sync::operation::Timestamp;
 

@@ -6,7 +6,7 @@ use hyper::Response;
 use hyper::body::Bytes;
 use hyper::header::RETRY_AFTER;
 use jiff::Timestamp;
-use treekeeper_core::notification::DeliveryOutcome;
+use treekeeper_report::notification::DeliveryOutcome;
 
 /// The result of sending a message.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 use treekeeper_app::promotion::grant::UnresolvedCommitRequest;
 use treekeeper_app::service::check_action;
-use treekeeper_core::report::reply::Reply;
 use treekeeper_model::Problem;
+use treekeeper_report::reply::Reply;
 use treekeeper_sync::access::judge;
 use treekeeper_sync::action::{ActionKind, ActionRequest};
 

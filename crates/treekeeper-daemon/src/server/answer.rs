@@ -3,12 +3,12 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use treekeeper_core::report::audit::{ActionReport, AuditEntry};
-use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::problem::problem_reply;
-use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, printable_json};
+use treekeeper_report::audit::{ActionReport, AuditEntry};
+use treekeeper_report::hint::Invocation;
+use treekeeper_report::problem::problem_reply;
+use treekeeper_report::reply::{Messages, Reply};
 use treekeeper_status::outcome::OutcomeWord;
 
 /// The reasons and hints of a refusal, attached to the JSON response so that it can be rendered as a page.

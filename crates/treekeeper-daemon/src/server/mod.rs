@@ -51,7 +51,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::signal::Receiver;
-use treekeeper_core::report::hint::{Invocation, Scope};
+use treekeeper_report::hint::{Invocation, Scope};
 use treekeeper_sync::access::Tokens;
 
 use crate::supervisor::{Changes, Cluster, Disclosure, Fleet, Handle, Reader};

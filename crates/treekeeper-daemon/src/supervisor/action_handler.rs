@@ -14,9 +14,9 @@ use treekeeper_app::progress::NOTE;
 use treekeeper_app::service::{ActionResult, ClusterService, Run};
 use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Controls, aborted, queue};
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::Problem;
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 

@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use treekeeper_core::controller::changes::{Changes, Topic};
 use treekeeper_core::controller::signal::{Receiver, Signal};
-use treekeeper_core::report::activity::{Activity, ActivityKind};
-use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::{printable, utc};
+use treekeeper_report::activity::{Activity, ActivityKind};
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_sync::operation::Timestamp;
 
 /// Activities that are kept.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use treekeeper_app::service::{Answer, Query, StatusAnswer};
-use treekeeper_core::report::audit::AuditReport;
 use treekeeper_model::audit::AUDIT_PATH;
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, ZnodePath};
 use treekeeper_promotion::HiddenNames;
+use treekeeper_report::audit::AuditReport;
 
 /// The znodes in which a cluster stores the names of other stages' clusters.
 const FLEET_RECORDS: [&str; 3] = [AUDIT_PATH, LEDGER_PATH, PAUSES_PATH];

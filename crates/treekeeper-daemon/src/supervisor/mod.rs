@@ -30,9 +30,9 @@ use tokio::sync::{Mutex, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::engine::{CacheClient, CacheRequest};
 use treekeeper_core::controller::daemon::{self, Controls};
-use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::Problem;
 use treekeeper_promotion::HiddenNames;
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_sync::action::ActionRequest;
 
 pub use disclosure::Disclosure;

@@ -1,10 +1,10 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_core::controller::daemon::Notice;
-use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::summary;
 use treekeeper_model::listed;
 use treekeeper_reconciler::Role;
+use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::summary;
 use treekeeper_status::drift::Drift;
 use treekeeper_status::outcome::reasons::needs_another_commit;
 use treekeeper_status::{Attempt, ClusterStatus, Kind};

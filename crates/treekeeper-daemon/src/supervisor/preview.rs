@@ -8,12 +8,12 @@ use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 use treekeeper_app::promotion::grant::ruling;
 use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};
-use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Phrase, Problem, Revision, hex, phrase};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_reconciler::{Drift, Syncing};
+use treekeeper_report::masked_plan::MaskedPlan;
 use treekeeper_status::{ClusterStatus, Condition, Kind};
 use treekeeper_sync::action::{
     Action, ActionKind, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,

@@ -11,11 +11,11 @@ use treekeeper_app::zk::Session;
 use treekeeper_core::controller::Promoter;
 use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
-use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::ZnodePath;
 use treekeeper_reconciler::Ending;
 use treekeeper_reconciler::election::RELEASE;
+use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::{ClusterStatus, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 

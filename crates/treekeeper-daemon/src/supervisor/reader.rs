@@ -19,13 +19,13 @@ use treekeeper_core::controller::Source;
 use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::rollback::Target;
 use treekeeper_core::controller::signal::Receiver;
-use treekeeper_core::report::history::Commits;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::HiddenNames;
+use treekeeper_report::history::Commits;
 
 use super::handle::Snapshot;
 use super::planner::Planner;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use memkeeper::database::Response;
 use treekeeper_core::controller::store::records;
-use treekeeper_core::report::plan::masked_json;
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{Failure, LiveNode, Revision, Tree, ZnodePath};
+use treekeeper_report::plan::masked_json;
 use treekeeper_solr::{Znodes, baseline, read_indexes};
 use treekeeper_sync::exchange::{
     Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,

@@ -3,12 +3,12 @@
 //! A reconciliation that finds nothing new prints nothing. A refusal or an error is printed only if it differs from the
 //! previous one.
 
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_core::report::{Line, ending, follow_up, summary};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_model::{listed, printable};
 use treekeeper_reconciler::Role;
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::ActionState;
+use treekeeper_report::{Line, ending, follow_up, summary};
 use treekeeper_status::drift::{Drift, UnknownDrift};
 use treekeeper_sync::operation::{Event, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::report::reply::Nothing;
 use treekeeper_model::Problem;
+use treekeeper_report::reply::Nothing;
 use treekeeper_status::outcome::exit::Exit;
 
 use super::global::Global;

@@ -8,10 +8,10 @@ use treekeeper_app::config::Overrides;
 use treekeeper_app::service::{ClusterService, Format, View};
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
-use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Layers, Overlay, Problem};
+use treekeeper_report::hint::{Invocation, Scope};
+use treekeeper_report::summary::CHANGES_SHOWN_MAX;
 
 use super::flags::choice;
 use super::log_format::LogFormat;

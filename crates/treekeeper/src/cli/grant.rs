@@ -10,9 +10,9 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::{SyncPreview, fleet};
 use treekeeper_app::settings::fleet_settings::FleetSettings;
-use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_model::{Problem, printable};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
+use treekeeper_report::fleet_plan::FleetPlan;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, CommitBody, GrantBody};
 

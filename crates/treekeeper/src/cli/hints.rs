@@ -2,8 +2,8 @@
 
 use std::sync::{LazyLock, PoisonError, RwLock};
 
-use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_model::Phrase;
+use treekeeper_report::hint::{Invocation, Scope};
 
 use super::log_format;
 

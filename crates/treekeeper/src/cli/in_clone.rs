@@ -7,9 +7,9 @@ use treekeeper_app::authoring::worktree;
 use treekeeper_app::config::{Overrides, StandIn};
 use treekeeper_app::git::top_of_clone;
 use treekeeper_app::settings::Settings;
-use treekeeper_core::report::Line;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Problem, phrase};
+use treekeeper_report::Line;
 
 use super::global::Global;
 use super::runtime::block_on;

@@ -51,9 +51,9 @@ use std::process::ExitCode;
 
 use arguments::Arguments;
 use clap::CommandFactory;
-use treekeeper_core::report::markdown;
-use treekeeper_core::report::problem::problem_reply;
 use treekeeper_model::{Failure, printable, unprintable};
+use treekeeper_report::markdown;
+use treekeeper_report::problem::problem_reply;
 use treekeeper_status::outcome::exit::Exit;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).

@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::service::check::ConfigCheck;
-use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
-use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::Problem;
 use treekeeper_model::code::Code;
+use treekeeper_report::diagnostics::{self, DiagnosticReport};
+use treekeeper_report::reply::{Messages, Reply};
 use treekeeper_secrets::SecretNames;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_sync::remedies::{Command, sentences};

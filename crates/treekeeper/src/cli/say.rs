@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstyle::Style;
 use jiff::Timestamp;
-use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Phrase, Problem};
+use treekeeper_report::{Line, Word};
 use treekeeper_sync::operation::Event;
 use treekeeper_sync::remedies::{Command, sentences};
 

@@ -4,8 +4,8 @@ use std::io::Write;
 
 use anstream::adapter::StripStr;
 use serde::Serialize;
-use treekeeper_core::report::Line;
 use treekeeper_model::{Problem, printable_json};
+use treekeeper_report::Line;
 
 use super::{fold, hints};
 

@@ -8,11 +8,11 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::Value;
 use treekeeper_app::config;
-use treekeeper_core::notification::Notification;
-use treekeeper_core::report::reply::{Messages, Nothing, Reply};
-use treekeeper_core::report::shapes::{Maybe, Node, WithProperties};
-use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, status};
 use treekeeper_plan::json::Changes;
+use treekeeper_report::notification::Notification;
+use treekeeper_report::reply::{Messages, Nothing, Reply};
+use treekeeper_report::shapes::{Maybe, Node, WithProperties};
+use treekeeper_report::{audit, capture, files, findings, interventions, lock, page, status};
 use treekeeper_sync::access::NewToken;
 
 use super::commands::{dev_server, export, get, ls, man, resolve, serve, tree};
@@ -56,12 +56,12 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("candidate", lock::CandidateReport::json_schema),
         ("capture", Reply::<capture::CaptureReport>::json_schema),
         ("changes", Changes::json_schema),
-        ("collections", Reply::<treekeeper_core::report::collections::CollectionsReport>::json_schema),
+        ("collections", Reply::<treekeeper_report::collections::CollectionsReport>::json_schema),
         ("config-check", Reply::<reply::Checked>::json_schema),
         ("config-show", Reply::<config::ConfigReport>::json_schema),
         ("doctor", Reply::<findings::FindingsReport>::json_schema),
         ("explain", Reply::<Either<page::EntryReport, Either<page::Catalogue, page::ExitPage>>>::json_schema),
-        ("export", Reply::<Either<export::ExportReply, Either<export::SnapshotReply, treekeeper_core::report::acl_rules::ExportedRules>>>::json_schema),
+        ("export", Reply::<Either<export::ExportReply, Either<export::SnapshotReply, treekeeper_report::acl_rules::ExportedRules>>>::json_schema),
         ("fmt", Reply::<files::FormatReport>::json_schema),
         ("get", Reply::<Either<WithProperties<get::GetTarget>, Property>>::json_schema),
         ("host", Reply::<interventions::HostChange>::json_schema),
@@ -69,8 +69,8 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("intervention", Reply::<Either<interventions::InterventionReport, Messages>>::json_schema),
         ("invalid", Reply::<reply::Invalid>::json_schema),
         ("lock-break", Reply::<lock::BreakReport>::json_schema),
-        ("acl-harden", Reply::<treekeeper_core::report::hardening::HardeningReport>::json_schema),
-        ("acl-audit", Reply::<treekeeper_core::report::exposure::Exposure>::json_schema),
+        ("acl-harden", Reply::<treekeeper_report::hardening::HardeningReport>::json_schema),
+        ("acl-audit", Reply::<treekeeper_report::exposure::Exposure>::json_schema),
         ("ls", Reply::<ls::Listing>::json_schema),
         ("monitor", Reply::<status::MonitorReport>::json_schema),
         ("notification", Notification::json_schema),

@@ -84,7 +84,7 @@ fn documentation_references_in_source_files_resolve() {
         "contrib",
         "examples",
         "scripts",
-        "crates/treekeeper-core/src/explain/texts",
+        "crates/treekeeper-report/src/explain/texts",
     ] {
         for file in files_below(&root().join(directory)) {
             // Binary files name no pages.

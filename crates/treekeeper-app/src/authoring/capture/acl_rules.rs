@@ -6,10 +6,10 @@ use std::path::Path;
 
 use treekeeper_adoption::Additions;
 use treekeeper_adoption::capture::{Capture, WorkingCopy};
-use treekeeper_core::report::acl_rules::{ExportedRules, LiveAcls, subtree_glob};
 use treekeeper_model::acl::{ADMIN, READ};
 use treekeeper_model::acl_rules::{ANYONE, AclRule};
 use treekeeper_model::{Problem, Subtrees, ZnodePath, file_path};
+use treekeeper_report::acl_rules::{ExportedRules, LiveAcls, subtree_glob};
 
 use super::LiveDrift;
 use crate::authoring::export_files::acl_sections;

@@ -11,13 +11,13 @@ use std::iter::successors;
 use std::path::{Path, PathBuf};
 
 use treekeeper_adoption::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
-use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
-use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, printable};
 use treekeeper_plan::Change;
+use treekeeper_report::acl_rules::{KnownIdentities, LiveAcls};
+use treekeeper_report::capture::CaptureReport;
 use treekeeper_sources::Rules;
 use treekeeper_status::drift::Compared;
 use treekeeper_sync::operation::Scope;

@@ -2,12 +2,12 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
-use treekeeper_core::report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, Problem, RUN_TIME_ROOTS, RuleSource,
     SecretPaths, Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
+use treekeeper_report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
 

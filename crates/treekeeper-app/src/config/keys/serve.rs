@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_core::notification::{Event, Until};
 use treekeeper_reconciler::{Drift, Schedule, Syncing};
+use treekeeper_report::notification::{Event, Until};
 use treekeeper_sync::action::Role;
 
 use super::auth::SecretPlace;

@@ -6,6 +6,9 @@ use treekeeper_model::{ClusterVersion, Failure, Problem, Revision, Zxid};
 use treekeeper_reconciler::HealScope;
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_report::problem::{other_release, stopped_later};
 use treekeeper_status::drift::Drift;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
@@ -23,9 +26,6 @@ use crate::controller::rollback;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
-use crate::report::audit::AuditEntry;
-use crate::report::conclusion::Conclusion;
-use crate::report::problem::{other_release, stopped_later};
 
 /// An action that waits for the leader.
 pub(super) struct QueueEntry {

@@ -9,6 +9,7 @@ use treekeeper_model::{OnDrift, Problem, ZnodePath};
 use treekeeper_plan::acls::AclChange;
 use treekeeper_plan::{Change, Plan, SpareReason};
 use treekeeper_reconciler::{self as reconciler, Ending, Event, HealScope};
+use treekeeper_report::ending::ended;
 use treekeeper_status::HEAL_WITHHELD;
 use treekeeper_status::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_sync::exchange::Client;
@@ -21,7 +22,6 @@ use crate::controller::connection::{ClusterClient, Connection, WatchError, Watch
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
-use crate::report::ending::ended;
 
 /// The most drifted znodes that are published by name.
 const DRIFTED_MAX: usize = 1_000;

@@ -6,6 +6,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_plan::{Change, DriftFingerprint, Plan};
 use treekeeper_reconciler::{Event, HealScope, Heals};
+use treekeeper_report::ending;
 use treekeeper_status::drift::Compared;
 use treekeeper_status::outcome::reasons;
 use treekeeper_status::reading::ReadingWithDrift;
@@ -20,7 +21,6 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::controller::store::records;
-use crate::report::ending;
 
 /// The most attempts at one heal. Each omits the changes for which the previous attempt was refused or denied.
 const ATTEMPTS_MAX: usize = 4;

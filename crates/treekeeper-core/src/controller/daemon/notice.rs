@@ -3,10 +3,9 @@
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Verdict, Wait};
 use treekeeper_reconciler::Role;
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::drift::Drift;
 use treekeeper_sync::operation::{Event, Receipt};
-
-use crate::report::audit::AuditEntry;
 
 /// An event for the log.
 #[derive(Debug)]

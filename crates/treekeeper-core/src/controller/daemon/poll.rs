@@ -8,6 +8,7 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_reconciler::{Ending, Event, Moment};
+use treekeeper_report::ending;
 use treekeeper_status::Attempt;
 use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
@@ -21,7 +22,6 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
 use crate::controller::source::overdue_fetch;
-use crate::report::ending;
 
 /// The delay before retrying a poll that found the lock held. No watch reports the release of the lock.
 const LOCK_RETRY: Duration = Duration::from_secs(5);

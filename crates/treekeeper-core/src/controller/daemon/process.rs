@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use treekeeper_model::{Problem, Revision, ZnodePath};
 use treekeeper_reconciler::{Ending, Role, Schedule, Work};
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::StatusInputs;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::Receipt;
@@ -14,7 +15,6 @@ use super::refresh::Refreshes;
 use crate::controller::membership::Membership;
 use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
-use crate::report::audit::AuditEntry;
 
 pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
 pub(super) type ConnectionOf<P> = <<P as Process>::Service as Service>::Connection;

@@ -13,6 +13,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
 use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
+use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::masked_reason;
 use treekeeper_status::observation::Records;
 use treekeeper_sync::action::{Action, ActionRequest};
@@ -27,7 +28,6 @@ use crate::controller::last_state::LastState;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::{audit, pauses, records};
-use crate::report::conclusion::{ActionState, Conclusion};
 
 impl<P: Process> Daemon<P> {
     /// Remembers a state, unless it may be that of a restore; returns whether it was remembered.

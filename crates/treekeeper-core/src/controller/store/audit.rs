@@ -7,12 +7,12 @@ use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
+use treekeeper_report::audit::{AuditEntry, AuditReport};
+use treekeeper_report::conclusion::ActionState;
 use treekeeper_sync::exchange::{ReadNode, append_audit, read_audit};
 
 use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
-use crate::report::audit::{AuditEntry, AuditReport};
-use crate::report::conclusion::ActionState;
 
 /// How long writing an entry may take.
 const WRITE_MAX: Duration = Duration::from_secs(3);

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_promotion::{HEALTH_CHECK, OnFailure, Verdict};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_status::outcome::reasons;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{self, Ending};
@@ -20,8 +22,6 @@ use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::{audit, follow_ups};
-use crate::report::audit::AuditEntry;
-use crate::report::conclusion::Conclusion;
 
 /// The most attempts at a rollback that fails for a reason other than a gate. After that, the cluster is stopped.
 pub(super) const ROLLBACKS_MAX: u32 = 3;

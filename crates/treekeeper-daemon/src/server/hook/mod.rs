@@ -21,7 +21,7 @@ use signature::Verifier;
 use strum::{IntoStaticStr, VariantArray};
 use tokio::time::timeout;
 use treekeeper_app::progress::NOTE;
-use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_report::activity::ActivityKind;
 use treekeeper_sync::operation::Timestamp;
 
 use super::{RequestContext, answer};

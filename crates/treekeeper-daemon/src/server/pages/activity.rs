@@ -10,10 +10,10 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::activity::{Activity, ActivityKind};
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_model::Phrase;
+use treekeeper_report::activity::{Activity, ActivityKind};
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::ActionState;
 
 use super::reads::read;
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};

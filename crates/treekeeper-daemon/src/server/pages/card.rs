@@ -2,10 +2,10 @@
 //!
 //! Clusters that share all of these share a row.
 
-use treekeeper_core::report::fleet::{ClusterReport, StageReport};
-use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::Quotations;
 use treekeeper_model::{Phrase, Revision, counted, phrase};
+use treekeeper_report::fleet::{ClusterReport, StageReport};
+use treekeeper_report::history::Commits;
+use treekeeper_report::status::Quotations;
 use treekeeper_status::{ClusterStatus, Condition, Kind, ReindexReport, State};
 use treekeeper_sync::action::Step;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use treekeeper_app::inspect::places::SourceLines;
-use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 use treekeeper_model::{Phrase, ZnodePath, printable};
 use treekeeper_plan::Origin;
 use treekeeper_plan::display::Colour;
+use treekeeper_report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 
 use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
 use crate::server::form::address;

@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use treekeeper_core::report::history::{CommitReport, Commits};
 use treekeeper_model::{printable, short_version};
+use treekeeper_report::history::{CommitReport, Commits};
 
 use crate::server::RequestContext;
 

@@ -8,10 +8,10 @@ use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::future::join_all;
-use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_core::report::progress::{ClusterProgress, CommitState};
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Facts, Member};
+use treekeeper_report::fleet_plan::FleetPlan;
+use treekeeper_report::progress::{ClusterProgress, CommitState};
 
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};

@@ -9,9 +9,9 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::history::{KnownDeployment, SavedZnode};
-use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::{Revision, printable};
+use treekeeper_report::history::{KnownDeployment, SavedZnode};
+use treekeeper_report::masked_plan::MaskedPlan;
 use treekeeper_sync::action::ActionKind;
 
 use super::changes::{ChangeParams, Changes};

@@ -11,8 +11,8 @@ use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::hosts::{HostRow, HostsReport};
 use treekeeper_model::{Phrase, SpanKind, phrase, short_version};
+use treekeeper_report::hosts::{HostRow, HostsReport};
 use treekeeper_status::hosts::HostState;
 use treekeeper_sync::operation::Timestamp;
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use treekeeper_app::service::{Answer, Query};
-use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, counted, printable};
 use treekeeper_promotion::{CommitChange, FailedChange};
+use treekeeper_report::history::Commits;
+use treekeeper_report::masked_plan::MaskedPlan;
 use treekeeper_status::ClusterStatus;
 
 use super::changes::{ChangeRange, ChangeView};

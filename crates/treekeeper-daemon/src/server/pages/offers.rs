@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::report::actions::StageActions;
-use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
+use treekeeper_report::actions::StageActions;
+use treekeeper_report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_status::ClusterStatus;
 use treekeeper_sync::action::{ActionKind, Role, Step};
 use treekeeper_sync::operation::Timestamp;

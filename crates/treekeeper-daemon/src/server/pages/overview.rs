@@ -7,12 +7,12 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::hosts::RolloutReport;
-use treekeeper_core::report::status::Quotations;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_promotion::FailedChange;
+use treekeeper_report::history::Commits;
+use treekeeper_report::hosts::RolloutReport;
+use treekeeper_report::status::Quotations;
 use treekeeper_status::hosts::HostState;
 use treekeeper_status::reading::HostReport;
 use treekeeper_status::{

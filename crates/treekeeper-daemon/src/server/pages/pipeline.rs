@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_model::{Phrase, Revision};
 use treekeeper_promotion::Cause;
+use treekeeper_report::history::Commits;
+use treekeeper_report::progress::{CommitProgress, CommitState, StageProgress};
 use treekeeper_sync::operation::Timestamp;
 
 use super::commit::Commit;

@@ -4,7 +4,7 @@ use askama::Template;
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_app::service::{Answer, Query};
-use treekeeper_core::report::znode::SearchReport;
+use treekeeper_report::znode::SearchReport;
 
 use super::reads::read;
 use super::{Frame, show};

@@ -1,8 +1,8 @@
 //! Sentences on a page: commits are named by their subjects, and times become ages.
 
-use treekeeper_core::report::history::Commits;
 use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{NAMED_MAX, Phrase, SpanKind, listed, phrase};
+use treekeeper_report::history::Commits;
 
 use super::Frame;
 

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_app::service::Answer;
-use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, IncludedCommit, KnownDeployment};
 use treekeeper_model::Revision;
 use treekeeper_model::history::Kind;
 use treekeeper_promotion::VerdictState;
+use treekeeper_report::history::{Commits, Deployment, HistoryReport, IncludedCommit, KnownDeployment};
 use treekeeper_status::{Cause, ClusterStatus};
 
 use super::commit::Commit;

@@ -10,13 +10,13 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::blame::{
-    BlameReport, ChangeReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord,
-};
-use treekeeper_core::report::znode::{ChildReport, LevelReport};
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
 use treekeeper_plan::text_view::{NumberedLine, Row, side_by_side};
+use treekeeper_report::blame::{
+    BlameReport, ChangeReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord,
+};
+use treekeeper_report::znode::{ChildReport, LevelReport};
 use treekeeper_sync::operation::Timestamp;
 
 use super::code::{self, LINES_MAX, Line, untabbed};
@@ -325,8 +325,7 @@ fn owned(owner: &OwnerReport) -> String {
 
 /// Compares the definition of a znode in git with its live data.
 fn defined(found: &DefinedReport) -> Files {
-    let place =
-        |place: &treekeeper_core::report::blame::PlaceReport| format!("{}:{}", place.file, place.line);
+    let place = |place: &treekeeper_report::blame::PlaceReport| format!("{}:{}", place.file, place.line);
     // `besides` has the properties without a line in git: the znode's type, and those that are only live.
     let rows = found.properties.iter().chain(&found.besides);
     let rows = rows.map(|property| {

@@ -18,10 +18,10 @@ use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::daemon::{Controls, Daemon, Settings};
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{LastState, Membership, Promoter, Runtime, Source};
-use treekeeper_core::notification::Outbox;
 use treekeeper_model::{Failure, OnDrift, Revision};
 use treekeeper_promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_reconciler::Schedule;
+use treekeeper_report::notification::Outbox;
 use treekeeper_status::ClusterStatus;
 
 use self::process::Process;

@@ -11,13 +11,13 @@ use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
 use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
-use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{DesiredTree, Failure, GitFailure, Intent, OnDrift, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
 use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member, short_digest};
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_solr as solr;
 use treekeeper_status::drift::Compared;
 use treekeeper_sync::action::{Action, ActionRequest};

@@ -5,9 +5,9 @@ use treekeeper_app::actor::actor;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::operate::harden::{Hardener, failure};
 use treekeeper_app::session::{on_session, on_writing_session};
-use treekeeper_core::report::Line;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::Problem;
+use treekeeper_report::Line;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use treekeeper_app::deploy::plan_file;
-use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
+use treekeeper_report::hint::Scope;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Deployer;
 use treekeeper_sync::remedies::Command;

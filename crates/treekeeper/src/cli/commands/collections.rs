@@ -10,9 +10,9 @@ use treekeeper_app::inspect::inventory::{self, Inventory};
 use treekeeper_app::operate::create::{Creation, settled_cluster};
 use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_app::settings::Settings;
-use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, counted};
+use treekeeper_report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_solr::DeclaredCollection;
 use treekeeper_status::outcome::exit::Exit;
 

@@ -16,8 +16,8 @@ use serde::Serialize;
 use treekeeper_app::authoring::validate::TreeFiles;
 use treekeeper_app::git;
 use treekeeper_app::settings::Settings;
-use treekeeper_core::report::diagnostics;
 use treekeeper_model::{DesiredTree, Problem, printable, quoted};
+use treekeeper_report::diagnostics;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

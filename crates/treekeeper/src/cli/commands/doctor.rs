@@ -3,9 +3,9 @@
 use clap::Args;
 use treekeeper_app::doctor::{DoctorOptions, repository, zookeeper};
 use treekeeper_app::promotion::health_check;
-use treekeeper_core::report::findings::{FindingsReport, Level};
-use treekeeper_core::report::reply::Reply;
 use treekeeper_model::{Failure, Problem};
+use treekeeper_report::findings::{FindingsReport, Level};
+use treekeeper_report::reply::Reply;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Timestamp;

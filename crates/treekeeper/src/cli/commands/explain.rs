@@ -3,9 +3,9 @@
 //! The texts and their layout are in the core.
 
 use clap::Args;
-use treekeeper_core::explain;
-use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_model::{Problem, printable};
+use treekeeper_report::explain;
+use treekeeper_report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::fold;

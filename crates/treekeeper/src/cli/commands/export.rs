@@ -21,14 +21,14 @@ use treekeeper_app::inspect::trees::TreeReader;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
-use treekeeper_core::report::acl_rules::{KnownIdentities, LiveAcls};
-use treekeeper_core::report::capture::secret_warning;
-use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
+use treekeeper_report::acl_rules::{KnownIdentities, LiveAcls};
+use treekeeper_report::capture::secret_warning;
+use treekeeper_report::reply::Reply;
 use treekeeper_sources::{ExportedFiles, Rules};
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;

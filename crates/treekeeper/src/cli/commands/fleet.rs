@@ -8,8 +8,8 @@ use treekeeper_app::duration;
 use treekeeper_app::promotion::wait::for_stage;
 use treekeeper_app::remote::parsed;
 use treekeeper_app::service::fleet;
-use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_model::{Problem, Revision, listed, printable, quoted};
+use treekeeper_report::fleet::FleetReport;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

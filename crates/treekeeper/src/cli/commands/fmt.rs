@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_app::authoring::format::{self, CheckedFile, FormatResult, check_files};
-use treekeeper_core::report::reply::Reply;
-use treekeeper_core::report::{Line, diagnostics};
 use treekeeper_model::{Problem, counted, printable};
+use treekeeper_report::reply::Reply;
+use treekeeper_report::{Line, diagnostics};
 use treekeeper_secrets::SecretNames;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;

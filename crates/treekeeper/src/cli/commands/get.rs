@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::{data, properties};
 use treekeeper_app::session::on_session;
-use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::absolute;
 use treekeeper_model::{Problem, write_json};
+use treekeeper_report::reply::Reply;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

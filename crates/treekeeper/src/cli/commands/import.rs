@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use treekeeper_app::authoring::edit::{ImportRequest, ImportedTree, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
-use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
 use treekeeper_model::Problem;
+use treekeeper_report::diagnostics::{self, NOTHING_WRITTEN};
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::edit;

@@ -8,12 +8,12 @@ use treekeeper_app::service::{Format, Query, View};
 use treekeeper_app::session::on_session;
 use treekeeper_app::{duration, zk};
 use treekeeper_convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
-use treekeeper_core::report::published::Published;
-use treekeeper_core::report::status::MonitorReport;
 #[cfg(feature = "agent")]
 use treekeeper_daemon::agent::wrong_file;
 use treekeeper_model::Problem;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_report::published::Published;
+use treekeeper_report::status::MonitorReport;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::{Depth, Timestamp};
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_app::files::source_file::{rules_for, source_file};
-use treekeeper_core::report::diagnostics;
-use treekeeper_core::report::reply::{Nothing, Reply};
 use treekeeper_model::Problem;
+use treekeeper_report::diagnostics;
+use treekeeper_report::reply::{Nothing, Reply};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile as treefile;
 

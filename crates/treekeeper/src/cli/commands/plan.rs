@@ -8,11 +8,11 @@ use treekeeper_app::authoring::worktree::Worktree;
 use treekeeper_app::deploy::snapshot;
 use treekeeper_app::service::{Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet};
 use treekeeper_app::settings::Settings;
-use treekeeper_core::report::Line;
-use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_core::report::hint::Scope;
 use treekeeper_model::{Problem, phrase};
 use treekeeper_plan::snapshot::Snapshot;
+use treekeeper_report::Line;
+use treekeeper_report::fleet_plan::FleetPlan;
+use treekeeper_report::hint::Scope;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Overrides;
 

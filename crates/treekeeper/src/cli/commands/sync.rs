@@ -2,8 +2,8 @@
 
 use clap::Args;
 use treekeeper_app::service::{Preview, Query, SyncPreview};
-use treekeeper_core::report::hint::Scope;
 use treekeeper_model::Problem;
+use treekeeper_report::hint::Scope;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
-use treekeeper_core::report::Line;
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_model::{CommandLine, Phrase, phrase};
+use treekeeper_report::Line;
+use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::ActionState;
 use treekeeper_sync::action::ActionKind;
 
 use crate::server::RequestContext;

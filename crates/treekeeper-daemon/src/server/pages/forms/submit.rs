@@ -12,8 +12,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 use treekeeper_app::service::new_action_id;
 use treekeeper_app::service::several::FleetAction;
-use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_model::Problem;
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 

@@ -203,7 +203,7 @@ fn sarif_has_no_results_for_valid_files() {
 fn sarif_is_valid_for_every_diagnostic() {
     let treekeeper = Treekeeper::offline();
     let mut given = BTreeSet::new();
-    let entries = treekeeper_core::explain::entries();
+    let entries = treekeeper_report::explain::entries();
     for entry in entries
         .iter()
         .filter(|entry| entry.is_diagnostic() && entry.samples[0].label.is_empty())

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_app::git::GitError;
 use treekeeper_app::zk::ZkError;
-use treekeeper_core::explain::find;
+use treekeeper_report::explain::find;
 
 use crate::support::treekeeper::Treekeeper;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::explain::EXITS;
+use treekeeper_report::explain::EXITS;
 
 use crate::support::documents::hold;
 use crate::support::treekeeper::Treekeeper;

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::Runtime;
+use treekeeper_controller::Runtime;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::progress::NOTE;

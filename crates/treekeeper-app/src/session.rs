@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::CANCEL_GRACE;
+use treekeeper_controller::CANCEL_GRACE;
 use treekeeper_model::{Failure, Problem};
 
 use crate::zk::{Session, SessionOptions};

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use treekeeper_core::admission::ServiceRules;
+use treekeeper_controller::admission::ServiceRules;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Bump, OnDrift};

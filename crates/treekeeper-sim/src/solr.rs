@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use treekeeper_core::controller::Runtime;
+use treekeeper_controller::Runtime;
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_solr::{Configsets, Nodes, Response, SolrCloud, SolrMessage, Unanswered};

@@ -1,9 +1,11 @@
-//! The part of treekeeper's pure core that changes one cluster: plans, gates, operations and their ZooKeeper messages.
+//! Changes one cluster: the gates, the steps of a sync, and their ZooKeeper messages.
 //!
-//! Start with `take_steps` in `operation/steps.rs`, which is one sync from beginning to end. It gets its changes from
-//! [`plan`] and its blockers from [`gate`], and [`exchange`] turns its requests into ZooKeeper messages.
+//! This crate is pure. It knows nothing of stages, the status, the daemon or an agent's turn.
+//!
+//! Start with `take_steps` in `operation/steps.rs`, which is one sync from beginning to end. It gets its blockers from
+//! [`gate`], and [`exchange`] turns its requests into ZooKeeper messages. [`action`] declares what operators can
+//! request, [`intervention`] stops and resumes a cluster without the lock, and [`remedies`] words the next steps.
 
-pub mod access;
 pub mod action;
 pub mod exchange;
 pub mod gate;

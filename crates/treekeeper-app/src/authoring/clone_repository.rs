@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::store::records;
+use treekeeper_controller::store::records;
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::code::Code;
 use treekeeper_model::safeguards::SafeguardRecord;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};

@@ -1,8 +1,8 @@
 //! Builds the configuration of one cluster by laying its `[clusters.NAME]` section over the shared keys.
 
 use toml::{Table, Value};
+use treekeeper_controller::access::is_fleet_name;
 use treekeeper_model::{Problem, listed, printable, quoted};
-use treekeeper_sync::access::is_fleet_name;
 
 use super::catalogue::sections;
 use super::keys::Config;

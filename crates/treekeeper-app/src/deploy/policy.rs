@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_model::acl::Acl;
 use treekeeper_model::acl_rules::AclPolicy;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
 use treekeeper_plan::saved::SavedPlan;

@@ -10,8 +10,8 @@ mod verdict;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use treekeeper_core::admission::ServiceRules;
-use treekeeper_core::controller::store::status;
+use treekeeper_controller::admission::ServiceRules;
+use treekeeper_controller::store::status;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::Mirrored;
+use treekeeper_controller::Mirrored;
 use treekeeper_model::{Failure, Revision};
 use treekeeper_promotion::{Branch, Divergence};
 

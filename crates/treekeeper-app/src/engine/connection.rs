@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::controller::{self, WatchError};
+use treekeeper_controller::signal::Signal;
+use treekeeper_controller::{self as controller, WatchError};
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Problem, Tree, ZnodePath, Zxid};
 use treekeeper_plan::{DiffCache, TreeDigest};

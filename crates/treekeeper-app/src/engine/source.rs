@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_core::controller::Mirrored;
+use treekeeper_controller::Mirrored;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::controller::store::{follow_ups, records, status};
+use treekeeper_controller::store::{follow_ups, records, status};
 use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use treekeeper_core::controller::store::follow_ups;
+use treekeeper_controller::store::follow_ups;
 use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_solr::{DeclaredCollection, SolrCloud};

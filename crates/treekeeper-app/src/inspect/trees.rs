@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use treekeeper_core::controller::Written;
+use treekeeper_controller::Written;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;

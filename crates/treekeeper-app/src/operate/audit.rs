@@ -1,10 +1,8 @@
 //! Re-exports the core's audit log, and writes entries for callers that have no session.
 
-use treekeeper_core::controller::Runtime;
-use treekeeper_core::controller::store::audit::in_time;
-pub use treekeeper_core::controller::store::audit::{
-    action, log, record, record_or_warn, record_unless_foreign,
-};
+use treekeeper_controller::Runtime;
+use treekeeper_controller::store::audit::in_time;
+pub use treekeeper_controller::store::audit::{action, log, record, record_or_warn, record_unless_foreign};
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
 

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::store::status;
-use treekeeper_core::controller::{CANCEL_GRACE, ClusterClient};
+use treekeeper_controller::store::status;
+use treekeeper_controller::{CANCEL_GRACE, ClusterClient};
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, LockStyle};
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;

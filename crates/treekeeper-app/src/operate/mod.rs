@@ -10,4 +10,4 @@ pub mod pause;
 pub mod retire;
 pub mod status;
 
-pub use treekeeper_core::controller::store::ledger;
+pub use treekeeper_controller::store::ledger;

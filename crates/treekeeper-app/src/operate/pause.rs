@@ -1,6 +1,6 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
-pub use treekeeper_core::controller::store::pauses::update;
+pub use treekeeper_controller::store::pauses::update;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
 use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, Problem, counted, listed, utc};

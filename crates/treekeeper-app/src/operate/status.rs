@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-pub use treekeeper_core::controller::store::status::{deployed, observe};
+pub use treekeeper_controller::store::status::{deployed, observe};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;

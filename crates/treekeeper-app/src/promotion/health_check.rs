@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use tokio::sync::Mutex;
-use treekeeper_core::controller::Written;
+use treekeeper_controller::Written;
 use treekeeper_model::{Problem, Revision, quoted};
 use treekeeper_promotion::{Stage, WatchRules};
 use treekeeper_report::findings::Finding;

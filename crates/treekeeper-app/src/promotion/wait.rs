@@ -4,9 +4,9 @@
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::Service;
-use treekeeper_core::controller::store::status;
-use treekeeper_core::controller::watch::{CheckTimer, Watch};
+use treekeeper_controller::Service;
+use treekeeper_controller::store::status;
+use treekeeper_controller::watch::{CheckTimer, Watch};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};

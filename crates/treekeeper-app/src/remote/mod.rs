@@ -13,12 +13,12 @@ use hyper::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use treekeeper_controller::access::{ROLE_HEADER, is_fleet_name};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, phrase, printable, quoted};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::outcome::OutcomeWord;
-use treekeeper_sync::access::{ROLE_HEADER, is_fleet_name};
 use treekeeper_sync::action::{ActionRequest, Role};
 
 use super::config::read_text;

@@ -2,9 +2,9 @@
 
 use hyper::Method;
 use serde::Deserialize;
+use treekeeper_controller::access::is_fleet_name;
 use treekeeper_model::Problem;
 use treekeeper_report::fleet_action::FleetActionReport;
-use treekeeper_sync::access::is_fleet_name;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 

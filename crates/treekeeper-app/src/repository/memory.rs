@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use treekeeper_core::controller::LastState;
+use treekeeper_controller::LastState;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::SeenGenerations;

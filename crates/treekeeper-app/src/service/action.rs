@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::controller::steps::drop_owed;
-use treekeeper_core::controller::store::records;
-use treekeeper_core::controller::{self, Runtime, rollback};
+use treekeeper_controller::admission::{SyncRequest, sync_request};
+use treekeeper_controller::steps::drop_owed;
+use treekeeper_controller::store::records;
+use treekeeper_controller::{self as controller, Runtime, rollback};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;

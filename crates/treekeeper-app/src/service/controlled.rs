@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::admission::{ServiceRules, SyncRequest};
-use treekeeper_core::controller::store::records;
-use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
+use treekeeper_controller::admission::{ServiceRules, SyncRequest};
+use treekeeper_controller::store::records;
+use treekeeper_controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
 use treekeeper_model::skipped::SkippedReplicas;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::admission::SyncRequest;
-use treekeeper_core::controller::operate::{self, Backlog};
-use treekeeper_core::controller::store::records;
-use treekeeper_core::controller::{Service, deploy};
+use treekeeper_controller::admission::SyncRequest;
+use treekeeper_controller::operate::{self, Backlog};
+use treekeeper_controller::store::records;
+use treekeeper_controller::{Service, deploy};
 use treekeeper_model::{OnDrift, Problem, Revision};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_promotion::{Verdict, VerdictState};

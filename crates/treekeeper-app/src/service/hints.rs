@@ -1,7 +1,7 @@
 //! Collects the facts from which the next steps after a command follow: one plan, and the cluster's conditions.
 
-use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::controller::{foresight, rollback};
+use treekeeper_controller::admission::{SyncRequest, sync_request};
+use treekeeper_controller::{foresight, rollback};
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_status::outcome::reasons::needs_another_commit;
 use treekeeper_status::{Attempt, Kind, next};

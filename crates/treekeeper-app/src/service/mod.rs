@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::admission::Trigger;
+use treekeeper_controller::admission::Trigger;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, StageRecord};
@@ -104,7 +104,7 @@ pub trait FleetFacts: Send + Sync {
 }
 
 /// The session that a request runs on, the reader of its progress, and its cancellation.
-pub type Run<'a> = treekeeper_core::controller::Run<'a, ClusterService>;
+pub type Run<'a> = treekeeper_controller::Run<'a, ClusterService>;
 
 impl ClusterService {
     /// Returns the service of a command, without the gates of a stage.

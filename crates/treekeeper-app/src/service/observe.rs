@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::admission::{SyncRequest, Trigger};
-use treekeeper_core::controller::operate::{self, Backlog};
-use treekeeper_core::controller::{Service, deploy, foresight};
+use treekeeper_controller::admission::{SyncRequest, Trigger};
+use treekeeper_controller::operate::{self, Backlog};
+use treekeeper_controller::{Service, deploy, foresight};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, Revision, whole_seconds};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use treekeeper_core::admission::{SyncRequest, sync_request};
+use treekeeper_controller::admission::{SyncRequest, sync_request};
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_plan::saved::SavedOptions;
 use treekeeper_plan::snapshot::Snapshot;

@@ -1,8 +1,8 @@
 //! `retry` in a cluster without a stage: it clears a commit's failure, and lifts nothing else.
 
 use jiff::Timestamp;
-use treekeeper_core::controller::Service as _;
-use treekeeper_core::controller::store::{ledger, records};
+use treekeeper_controller::Service as _;
+use treekeeper_controller::store::{ledger, records};
 use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Problem};
 use treekeeper_report::conclusion::Conclusion;

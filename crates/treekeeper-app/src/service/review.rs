@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_core::admission::{SyncRequest, sync_request};
+use treekeeper_controller::admission::{SyncRequest, sync_request};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};

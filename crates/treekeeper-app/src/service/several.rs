@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::rollback::Target;
+use treekeeper_controller::rollback::Target;
 use treekeeper_model::Problem;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_promotion::{Facts, Member};

@@ -1,8 +1,8 @@
 //! The settings of single sign-on.
 
+use treekeeper_controller::access::claims::Rule;
+use treekeeper_controller::access::is_fleet_name;
 use treekeeper_model::{Problem, printable};
-use treekeeper_sync::access::claims::Rule;
-use treekeeper_sync::access::is_fleet_name;
 
 use crate::config::{OidcKeys, OidcRuleKeys};
 use crate::http::Address;

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use treekeeper_controller::access::Tokens;
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::Remedy;
 use treekeeper_reconciler::Schedule;
-use treekeeper_sync::access::Tokens;
 
 use super::tokens;
 use crate::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};

@@ -5,9 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
+use treekeeper_controller::access::is_fleet_name;
 use treekeeper_model::{Problem, printable, quoted};
 use treekeeper_promotion::{Calendar, Freeze, Stage, Window};
-use treekeeper_sync::access::is_fleet_name;
 
 use crate::config::{FreezeKeys, StageKeys, WindowKeys};
 use crate::duration;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use treekeeper_controller::access::{NewToken, TokenHolder, Tokens};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
-use treekeeper_sync::access::{NewToken, TokenHolder, Tokens};
 
 use crate::config::read_text;
 use crate::files::private_file::random_bytes;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
-use treekeeper_core::controller::Runtime;
+use treekeeper_controller::Runtime;
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
 use treekeeper_solr::{self as solr, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use treekeeper_core::controller::{ClusterClient, Runtime};
+use treekeeper_controller::{ClusterClient, Runtime};
 use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
-use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::controller::{WatchedChanges, Watches, is_abort};
+use treekeeper_controller::signal::Signal;
+use treekeeper_controller::{WatchedChanges, Watches, is_abort};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_zookeeper::{EventKind, Watch, WatchEvent};

@@ -9,9 +9,9 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 use treekeeper_app::promotion::grant::UnresolvedCommitRequest;
 use treekeeper_app::service::check_action;
+use treekeeper_controller::access::judge;
 use treekeeper_model::Problem;
 use treekeeper_report::reply::Reply;
-use treekeeper_sync::access::judge;
 use treekeeper_sync::action::{ActionKind, ActionRequest};
 
 use super::gate::Caller;

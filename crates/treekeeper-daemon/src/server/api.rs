@@ -13,7 +13,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
-use treekeeper_core::znode_path::live_path;
+use treekeeper_controller::access::judge;
+use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
@@ -22,7 +23,6 @@ use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::reply::Reply;
 use treekeeper_report::status::status_reply;
-use treekeeper_sync::access::judge;
 use treekeeper_sync::action::{PathText, Role};
 
 use super::form::fields;

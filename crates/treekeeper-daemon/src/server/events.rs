@@ -10,10 +10,10 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, watch};
+use treekeeper_controller::signal::Receiver;
 
 use super::{RequestContext, ServerConfig, answer};
 use crate::supervisor::{Changes, Topic};
-use treekeeper_core::controller::signal::Receiver;
 
 /// The maximum number of concurrent streams; the remaining connections are reserved for queries and actions.
 pub(super) const STREAMS_MAX: usize = 256;

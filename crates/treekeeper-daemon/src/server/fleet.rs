@@ -16,6 +16,7 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{SyncPreview, new_action_id};
+use treekeeper_controller::access::{AccessDenial, judge};
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
@@ -25,7 +26,6 @@ use treekeeper_report::fleet_plan::FleetPlan;
 use treekeeper_report::progress::CommitProgress;
 use treekeeper_report::reply::Reply;
 use treekeeper_status::outcome::exit::Exit;
-use treekeeper_sync::access::{AccessDenial, judge};
 use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;
 

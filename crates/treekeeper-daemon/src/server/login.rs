@@ -8,7 +8,7 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use treekeeper_sync::access::TokenHash;
+use treekeeper_controller::access::TokenHash;
 use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Peer;

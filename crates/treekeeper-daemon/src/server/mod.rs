@@ -50,9 +50,9 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::signal::Receiver;
+use treekeeper_controller::access::Tokens;
+use treekeeper_controller::signal::Receiver;
 use treekeeper_report::hint::{Invocation, Scope};
-use treekeeper_sync::access::Tokens;
 
 use crate::supervisor::{Changes, Cluster, Disclosure, Fleet, Handle, Reader};
 

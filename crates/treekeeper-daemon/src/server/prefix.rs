@@ -11,7 +11,7 @@ use axum::http::{HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use treekeeper_app::settings::serve::base_path;
-use treekeeper_sync::access::is_fleet_name;
+use treekeeper_controller::access::is_fleet_name;
 
 use super::{RequestContext, Server};
 

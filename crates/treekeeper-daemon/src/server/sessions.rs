@@ -10,8 +10,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SystemRandom, generate};
+use treekeeper_controller::access::{TokenHash, TokenHolder, Tokens};
 use treekeeper_model::hex;
-use treekeeper_sync::access::{TokenHash, TokenHolder, Tokens};
 
 use super::oidc::Oidc;
 
@@ -91,7 +91,7 @@ fn key(secret: &[u8; 32]) -> Option<LessSafeKey> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_sync::access::NewToken;
+    use treekeeper_controller::access::NewToken;
     use treekeeper_sync::action::Role;
 
     use super::*;

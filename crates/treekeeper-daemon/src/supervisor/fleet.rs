@@ -17,7 +17,7 @@ use treekeeper_app::service::fleet::folded;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{Answer, Preview, Query, SyncPreview};
 use treekeeper_app::session::SESSIONS_MAX;
-use treekeeper_core::controller::{Promoter, Source};
+use treekeeper_controller::{Promoter, Source};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, Revision, phrase};

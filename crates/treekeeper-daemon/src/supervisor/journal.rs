@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use treekeeper_core::controller::changes::{Changes, Topic};
-use treekeeper_core::controller::signal::{Receiver, Signal};
+use treekeeper_controller::changes::{Changes, Topic};
+use treekeeper_controller::signal::{Receiver, Signal};
 use treekeeper_model::{printable, utc};
 use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_report::audit::AuditEntry;

@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use treekeeper_app::service::ClusterService;
-use treekeeper_core::controller::Service;
+use treekeeper_controller::Service;
 use treekeeper_model::Revision;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};

@@ -29,7 +29,7 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::engine::{CacheClient, CacheRequest};
-use treekeeper_core::controller::daemon::{self, Controls};
+use treekeeper_controller::daemon::{self, Controls};
 use treekeeper_model::Problem;
 use treekeeper_promotion::HiddenNames;
 use treekeeper_report::audit::AuditEntry;
@@ -42,9 +42,9 @@ pub use journal::Note;
 pub use measures::{DaemonMetrics, GitMetrics};
 pub use reader::Reader;
 pub use settings::{Peers, Settings};
-pub use treekeeper_core::controller::changes::{Changes, Topic};
-pub use treekeeper_core::controller::daemon::Notice;
-pub use treekeeper_core::controller::{Membership, Promoter, Source};
+pub use treekeeper_controller::changes::{Changes, Topic};
+pub use treekeeper_controller::daemon::Notice;
+pub use treekeeper_controller::{Membership, Promoter, Source};
 
 /// The most actions that wait for the action handler.
 const ACTIONS_WAITING_MAX: usize = 64;

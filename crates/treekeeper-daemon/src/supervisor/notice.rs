@@ -1,6 +1,6 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
-use treekeeper_core::controller::daemon::Notice;
+use treekeeper_controller::daemon::Notice;
 use treekeeper_model::listed;
 use treekeeper_reconciler::Role;
 use treekeeper_report::activity::ActivityKind;

@@ -11,7 +11,7 @@ use treekeeper_app::repository::Repository;
 use treekeeper_app::runtime::Tokio;
 use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates, NeededStages};
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_core::controller::{Membership, daemon};
+use treekeeper_controller::{Membership, daemon};
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Facts, Member};
 use treekeeper_reconciler::Schedule;

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use treekeeper_core::controller::Connection as _;
+use treekeeper_controller::Connection as _;
 use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::intervention::{Command, Ending};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_core::controller::{ClusterClient, Runtime};
+use treekeeper_controller::{ClusterClient, Runtime};
 use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
 use treekeeper_model::lock_queue::{Contender, Queue};

@@ -4,8 +4,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::controller::{self, WatchError, WatchedChanges, Watches};
+use treekeeper_controller::signal::Signal;
+use treekeeper_controller::{self as controller, WatchError, WatchedChanges, Watches};
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::{Problem, ZnodePath};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::Response;
-use treekeeper_core::controller::store::records;
+use treekeeper_controller::store::records;
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};

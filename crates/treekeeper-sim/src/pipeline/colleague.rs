@@ -3,8 +3,8 @@
 
 use std::rc::Rc;
 
-use treekeeper_core::admission::{SyncRequest, Trigger};
-use treekeeper_core::controller::{Connection as _, Run, Service as _, deploy, rollback};
+use treekeeper_controller::admission::{SyncRequest, Trigger};
+use treekeeper_controller::{Connection as _, Run, Service as _, deploy, rollback};
 use treekeeper_sync::action::{Overrides, RollbackBody};
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use treekeeper_core::controller::store::{ledger, pauses};
-use treekeeper_core::controller::{Connection, Runtime, Service as _};
+use treekeeper_controller::store::{ledger, pauses};
+use treekeeper_controller::{Connection, Runtime, Service as _};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_promotion::{CommitAction, CommitRequest, Ledger, LedgerChange};

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
-use treekeeper_core::admission::ServiceRules;
+use treekeeper_controller::admission::ServiceRules;
 use treekeeper_model::OnDrift;
 use treekeeper_promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_reconciler::{Drift, Schedule, Syncing};

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use treekeeper_core::controller::daemon::queue;
-use treekeeper_core::controller::{Connection, Runtime, Service as _};
+use treekeeper_controller::daemon::queue;
+use treekeeper_controller::{Connection, Runtime, Service as _};
 use treekeeper_promotion::{CommitAction, Grant};
 use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,

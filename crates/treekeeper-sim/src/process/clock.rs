@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use treekeeper_core::controller::Runtime;
+use treekeeper_controller::Runtime;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::time::{DAEMON_SECOND, DAEMON_SPEED, Micros};

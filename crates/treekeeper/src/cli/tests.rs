@@ -8,12 +8,12 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::Value;
 use treekeeper_app::config;
+use treekeeper_controller::access::NewToken;
 use treekeeper_plan::json::Changes;
 use treekeeper_report::notification::Notification;
 use treekeeper_report::reply::{Messages, Nothing, Reply};
 use treekeeper_report::shapes::{Maybe, Node, WithProperties};
 use treekeeper_report::{audit, capture, files, findings, interventions, lock, page, status};
-use treekeeper_sync::access::NewToken;
 
 use super::commands::{dev_server, export, get, ls, man, resolve, serve, tree};
 use super::reply;

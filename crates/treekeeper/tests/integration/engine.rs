@@ -13,7 +13,7 @@ use treekeeper_app::deploy::sync::sync;
 use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::engine::{self, Connection, Job, UpdateStream, drive, updates};
 use treekeeper_app::settings::Settings;
-use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_sync::intervention::{Command, Ending, Intervention};
 use treekeeper_sync::operation::{Event, Outcome, Receipt, Timestamp};
 use treekeeper_testkit::waiting;

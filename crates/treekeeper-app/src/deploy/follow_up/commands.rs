@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::controller::steps::commit_of;
+use treekeeper_controller::steps::commit_of;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, StepResult};
 use treekeeper_model::{Revision, SecretPaths, ZnodePath, abridged, printable};

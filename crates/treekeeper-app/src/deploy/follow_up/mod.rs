@@ -2,7 +2,7 @@
 
 mod commands;
 
-use treekeeper_core::controller::Round;
+use treekeeper_controller::Round;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, Owed};
 use treekeeper_model::skipped::SkippedReplicas;

@@ -4,8 +4,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::CANCEL_GRACE;
-use treekeeper_core::controller::store::records;
+use treekeeper_controller::CANCEL_GRACE;
+use treekeeper_controller::store::records;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::{

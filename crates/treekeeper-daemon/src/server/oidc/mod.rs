@@ -16,9 +16,9 @@ pub(super) use issuer::{Rejection, shown};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use treekeeper_app::settings::oidc::OidcSettings;
+use treekeeper_controller::access::TokenHolder;
+use treekeeper_controller::access::claims::{self, Claims};
 use treekeeper_secrets::hmac;
-use treekeeper_sync::access::TokenHolder;
-use treekeeper_sync::access::claims::{self, Claims};
 
 /// The configured providers, and the rules for their tokens.
 pub struct Oidc {

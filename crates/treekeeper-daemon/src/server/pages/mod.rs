@@ -38,12 +38,12 @@ use std::sync::atomic::Ordering;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
+use treekeeper_controller::access::judge;
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, Phrase, printable, unprintable, with_hidden};
 use treekeeper_report::hint::Invocation;
 use treekeeper_status::drift::{Drift, UnknownDrift};
 use treekeeper_status::{ClusterStatus, HealthReason, HealthState, Kind, State, SyncState};
-use treekeeper_sync::access::judge;
 use treekeeper_sync::action::{ActionKind, Role};
 use treekeeper_sync::operation::Timestamp;
 

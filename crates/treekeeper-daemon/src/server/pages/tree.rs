@@ -10,7 +10,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::znode_path::live_path;
+use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
 use treekeeper_plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_report::blame::{

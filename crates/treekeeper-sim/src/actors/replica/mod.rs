@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use treekeeper_controller::admission::ServiceRules;
+use treekeeper_controller::daemon::{Controls, Daemon, Settings};
+use treekeeper_controller::signal::Signal;
+use treekeeper_controller::{LastState, Membership, Promoter, Runtime, Source};
 use treekeeper_convergence::agent::first;
-use treekeeper_core::admission::ServiceRules;
-use treekeeper_core::controller::daemon::{Controls, Daemon, Settings};
-use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::controller::{LastState, Membership, Promoter, Runtime, Source};
 use treekeeper_model::{Failure, OnDrift, Revision};
 use treekeeper_promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_reconciler::Schedule;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
-use treekeeper_core::controller::Runtime;
-use treekeeper_core::controller::daemon::{self, Notice, Observer, ObserverTask, Progress};
-use treekeeper_core::controller::signal::Signal;
+use treekeeper_controller::Runtime;
+use treekeeper_controller::daemon::{self, Notice, Observer, ObserverTask, Progress};
+use treekeeper_controller::signal::Signal;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_reconciler::election::RELEASE;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
-use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
-use treekeeper_core::controller::{
-    self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
+use treekeeper_controller::admission::{ServiceRules, Trigger, sync_request};
+use treekeeper_controller::{
+    self as controller, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore,
+    rollback,
 };
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};

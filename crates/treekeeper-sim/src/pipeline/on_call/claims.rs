@@ -2,8 +2,8 @@
 //! (N13 to N15, N18).
 
 use memkeeper::database::CreateMode;
-use treekeeper_core::admission::{SyncRequest, Trigger};
-use treekeeper_core::controller::{Connection as _, Run, Service as _, deploy};
+use treekeeper_controller::admission::{SyncRequest, Trigger};
+use treekeeper_controller::{Connection as _, Run, Service as _, deploy};
 use treekeeper_model::OnDrift;
 use treekeeper_status::Kind;
 use treekeeper_sync::action::{Action, Overrides, RollbackBody};

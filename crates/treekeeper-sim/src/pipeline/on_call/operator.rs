@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use treekeeper_controller::store::pauses;
+use treekeeper_controller::{Connection as _, Runtime as _, Service as _};
 use treekeeper_convergence::roster::remember_host;
-use treekeeper_core::controller::store::pauses;
-use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _};
 use treekeeper_model::cluster::{Drained, RosterEntry, StateNode};
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::{Observed, Revision};

@@ -1,6 +1,6 @@
 //! How the operator follows a screen: by its first step that acts, after those that only show something.
 
-use treekeeper_core::controller::{Connection as _, Service as _, rollback};
+use treekeeper_controller::{Connection as _, Service as _, rollback};
 use treekeeper_model::code::Code;
 use treekeeper_promotion::{Cause, Wait};
 use treekeeper_status::{Attempt, ClusterStatus, Kind, State, next};

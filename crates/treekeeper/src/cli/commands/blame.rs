@@ -2,7 +2,7 @@
 
 use clap::Args;
 use treekeeper_app::service::Query;
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
 

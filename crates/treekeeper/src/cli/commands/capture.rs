@@ -11,7 +11,7 @@ use treekeeper_app::git;
 use treekeeper_app::operate::status;
 use treekeeper_app::service::ClusterService;
 use treekeeper_app::session::on_session;
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
 use treekeeper_model::{Problem, SecretPaths, ZnodePath, counted};

@@ -4,7 +4,7 @@
 
 use clap::Args;
 use treekeeper_app::service::{Query, View};
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
 

@@ -21,7 +21,7 @@ use treekeeper_app::inspect::trees::TreeReader;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::{data, properties};
 use treekeeper_app::session::on_session;
-use treekeeper_core::znode_path::absolute;
+use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::{Problem, write_json};
 use treekeeper_report::reply::Reply;
 use treekeeper_status::outcome::exit::Exit;

@@ -15,7 +15,7 @@ use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk;
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, counted, printable};
 use treekeeper_solr::is_essential;
 use treekeeper_status::outcome::exit::Exit;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use treekeeper_app::service::{Preview, Query};
-use treekeeper_core::znode_path::live_path;
+use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, RestoreBody};

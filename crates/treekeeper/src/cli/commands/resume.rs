@@ -1,7 +1,7 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use treekeeper_core::znode_path::znode_path;
+use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::Problem;
 use treekeeper_model::pauses::Hold;
 use treekeeper_status::outcome::exit::Exit;

@@ -2,9 +2,9 @@
 
 use clap::{Args, Subcommand};
 use treekeeper_app::settings::tokens;
+use treekeeper_controller::access::TokenHolder;
 use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
-use treekeeper_sync::access::TokenHolder;
 use treekeeper_sync::action::Role;
 
 use crate::cli::flags::choice;

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
-use treekeeper_core::znode_path::live_path;
+use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{Problem, counted};

@@ -12,7 +12,7 @@ use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::engine::{CacheClient, Connection, Job, drive, updates};
 use treekeeper_app::operate::status;
 use treekeeper_app::repository::Repository;
-use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_plan::Plan;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_testkit::proxy::Proxy;

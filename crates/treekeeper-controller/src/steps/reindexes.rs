@@ -1,0 +1,128 @@
+//! The check of the owed reindexes. It needs no claim: a result is stored only if its record has not changed.
+
+use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
+use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
+use treekeeper_model::{Problem, printable};
+use treekeeper_solr::{DueReindex, ReindexTerms};
+use treekeeper_sync::operation::Receipt;
+
+use super::{Steps, obstacle};
+use crate::connection::ClusterClient;
+use crate::runtime::Runtime;
+use crate::service::Service;
+use crate::store::{follow_ups, ledger};
+
+impl<S: Service> Steps<'_, S> {
+    /// Counts the old documents of each collection, and ends the reindexes that are done.
+    ///
+    /// # Errors
+    /// Fails on NoAuth or a lost session.
+    pub async fn check_reindexes(&self, stored: &FollowUps, receipt: &mut Receipt) -> Result<(), Problem> {
+        // Until a collection has loaded its files, its new documents may still be old ones.
+        let reloads = Vec::from_iter(stored.known_owed().iter().flat_map(|owed| owed.reloads()));
+        let is_loaded = |reindex: &&Reindex| {
+            let mut own = reloads
+                .iter()
+                .filter(|reload| reload.configset == reindex.configset);
+            own.all(|reload| reload.done.contains(&reindex.collection))
+        };
+        let loaded = Vec::from_iter(stored.known_reindexes().iter().filter(is_loaded));
+        if loaded.is_empty() || stored.owed.fault().is_some() {
+            return Ok(());
+        }
+
+        let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
+        if cluster.state.is_applying() {
+            return Ok(());
+        }
+        let due = Vec::from_iter(loaded.into_iter().map(|reindex| DueReindex {
+            is_watched: ledger.is_judging(reindex.commit.as_ref()),
+            reindex: reindex.clone(),
+        }));
+        let terms = ReindexTerms {
+            may_reload: obstacle(&cluster).is_none(),
+            now: self.session.time(),
+        };
+        let checking = self.service.check_reindexes(self.session, &due, terms, &cluster);
+        let results = self.service.runtime().until_cancelled(self.cancel, checking);
+        let mut results = results.await.unwrap_or_default();
+
+        for (collection, replicas) in results.reloads {
+            if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
+                follow_ups::update_skipped(self.session, |skipped| skipped.apply(&replicas)).await?;
+            }
+            receipt.note_once([format!("{} has no old documents left", printable(&collection))]);
+            receipt.follow_up.reloaded.retain(|other| *other != collection);
+            receipt.follow_up.reloaded.push(collection);
+        }
+
+        // The check may have seen the files of a newer operation, which Solr has not loaded.
+        results
+            .changes
+            .retain(|(before, after)| after.as_ref() != Some(before));
+        if results.changes.is_empty() || follow_ups::read(self.session, None).await?.records != stored.records
+        {
+            return Ok(());
+        }
+        let change = |record: &mut Reindexes| {
+            for (before, after) in &results.changes {
+                if let Some(place) = record.collections.iter().position(|it| it == before) {
+                    record.collections.splice(place..=place, after.clone());
+                }
+            }
+        };
+        follow_ups::update_reindexes(self.session, change).await
+    }
+
+    /// Checks the reindexes after an operation, and adds those that remain to its warnings.
+    pub(super) async fn report_reindexes(
+        &self,
+        stored: &FollowUps,
+        receipt: &mut Receipt,
+    ) -> Result<(), Problem> {
+        if stored.known_reindexes().is_empty() {
+            return Ok(());
+        }
+        self.check_reindexes(stored, receipt).await?;
+
+        let left = follow_ups::read(self.session, None).await?;
+        for reindex in left.owed_reindexes() {
+            receipt.warn_once(format!("a reindex is owed for {}", reindex.sentence()));
+        }
+        if left.owed_reindexes().next().is_some() {
+            receipt.note_once([format!("to reindex, {HOW_TO_REINDEX}")]);
+        }
+        Ok(())
+    }
+}
+
+/// Moves the breaking changes from the reloads that were attempted into the record of reindexes.
+pub(super) async fn note_reloads(
+    session: &impl ClusterClient,
+    stored: &FollowUps,
+    results: &mut [(FollowUpStep, StepResult)],
+) -> Result<(), Problem> {
+    let mut reloads = Vec::new();
+    for (step, _) in results {
+        if let FollowUpStep::Reload(reload) = step {
+            reloads.push(reload.clone());
+            reload.breaking.clear();
+            reload.bounds.clear();
+        }
+    }
+    if stored.known_reindexes().is_empty() && reloads.iter().all(|reload| reload.breaking.is_empty()) {
+        return Ok(());
+    }
+
+    let change = |record: &mut Reindexes| {
+        for reload in &reloads {
+            record.note_reload(
+                &reload.configset,
+                &reload.breaking,
+                reload.broken_at,
+                &reload.bounds,
+            );
+        }
+    };
+    follow_ups::update_reindexes(session, change).await
+}

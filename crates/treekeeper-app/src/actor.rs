@@ -1,6 +1,6 @@
 //! Determines the actor: the name under which this process appears in the lock, the history and stops.
 
-use crate::system::Accounts;
+use treekeeper_process::system::Accounts;
 
 /// The variable that names the actor in CI, where every job runs as the same user. Examples: `deploy-4711`, `jim@ci`.
 const VARIABLE: &str = "TREEKEEPER_ACTOR";

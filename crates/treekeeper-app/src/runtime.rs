@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::Runtime;
+use treekeeper_process::progress::NOTE;
 use treekeeper_sync::operation::Timestamp;
-
-use crate::progress::NOTE;
 
 static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 

@@ -16,6 +16,5 @@ pub mod daemon;
 pub mod notifier;
 #[cfg(feature = "serve")]
 pub mod server;
-pub mod service_manager;
 #[cfg(feature = "serve")]
 pub mod supervisor;

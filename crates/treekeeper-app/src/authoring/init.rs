@@ -16,6 +16,7 @@ use treekeeper_adoption::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, SharedBytes, ZnodePath, printable};
+use treekeeper_process::progress::{Amount, Progress};
 use treekeeper_solr::layout::CONFIG_FILE;
 
 use super::new_files::NewFiles;
@@ -25,7 +26,6 @@ use crate::files::file_error::FileError;
 use crate::git::{
     self, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
 };
-use crate::progress::{Amount, Progress};
 
 /// Returns a small subtree to start with.
 pub fn example() -> AdoptedSubtree {

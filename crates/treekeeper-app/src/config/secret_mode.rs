@@ -7,9 +7,8 @@ use std::sync::Mutex;
 
 use rustix::process::{getegid, geteuid};
 use treekeeper_model::{printable, shell_word};
-
-use crate::progress::NOTE;
-use crate::system::Accounts;
+use treekeeper_process::progress::NOTE;
+use treekeeper_process::system::Accounts;
 
 const ROOT: u32 = 0;
 /// The user and the group of the packaged daemon.

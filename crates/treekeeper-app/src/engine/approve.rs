@@ -1,11 +1,10 @@
 //! Runs the `[[before_sync]]` commands that may refuse a plan.
 
 use treekeeper_model::printable;
+use treekeeper_process::program::{Output, Program, ProgramError};
 use treekeeper_report::plan::masked_json;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::ApprovalRequest;
-
-use crate::program::{Output, Program, ProgramError};
 
 /// Passes the plan, as `plan --json` prints it, to each command, and stops at the first failure.
 pub(super) async fn approve(approval: &ApprovalRequest) -> Option<Blocker> {

@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use treekeeper_model::{SharedBytes, printable};
+use treekeeper_process::program::{Output, Program, ProgramError};
 use treekeeper_sources::{Decrypt, Destination, EncryptedFiles, Vault};
-
-use crate::program::{Output, Program, ProgramError};
 
 /// The size limit of the cache, counting ciphertext and plaintext. The cache is cleared when it exceeds the limit.
 const KEPT_BYTES_MAX: usize = 256 << 20;

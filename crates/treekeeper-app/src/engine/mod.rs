@@ -41,9 +41,9 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{Failure, Revision};
+use treekeeper_process::progress::Amount;
 use treekeeper_sync::operation::{KnownCommits, Operation, Outcome, Receipt};
 
-use crate::progress::Amount;
 use crate::solr::Solr;
 
 pub use against::run_against;

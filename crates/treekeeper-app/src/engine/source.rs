@@ -8,6 +8,7 @@ use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
 };
+use treekeeper_process::progress::Progress;
 use treekeeper_sources::{DeclaredMount, Rules, Vault};
 use treekeeper_sync::operation::{Evaluation, Fetched, KnownCommits, ValidFiles};
 use treekeeper_treefile::{Diagnostic, named_files};
@@ -23,7 +24,6 @@ use crate::git::{
     BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
     failure,
 };
-use crate::progress::Progress;
 
 /// A repository, fetched into a bare mirror on first use.
 pub struct RepositorySource {

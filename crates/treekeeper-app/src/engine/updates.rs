@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use futures_util::stream::{self, Stream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use treekeeper_process::progress::{Amount, Progress, Work};
 use treekeeper_sync::operation::{Event, FETCH_OVERDUE};
 
-use crate::progress::{Amount, Progress, Work};
 use crate::zk::Session;
 
 /// Buffered updates; when the buffer is full, the operation waits for its reader.

@@ -12,8 +12,7 @@ use std::sync::LazyLock;
 
 use rustix::process::{Signal, getpgid, getpid, kill_process_group};
 use treekeeper_model::utc;
-
-use crate::system::{self, Process};
+use treekeeper_process::system::{self, Process};
 
 /// The variable that names a git process's treekeeper.
 pub(crate) const OWNER: &str = "TREEKEEPER_PROCESS";

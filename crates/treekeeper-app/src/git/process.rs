@@ -11,6 +11,9 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use treekeeper_process::progress::NOTE;
+use treekeeper_process::{Event, Process, keep_end};
+
 use super::environment::Environment;
 use super::error::{GitError, Limit};
 use super::halt::Halt;
@@ -18,8 +21,6 @@ use super::holder;
 use super::options::{GitOptions, ProcessLimits};
 use super::text::useful_lines;
 use super::url::{GitUrl, Transport};
-use crate::process::{Event, Process, keep_end};
-use crate::progress::NOTE;
 
 /// An absolute path, so that the standard library can spawn it without a fork, which would copy the page
 /// tables of a process that may hold a million znodes. Every Unix has a shell there.

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use treekeeper_model::{GitFailure, Revision};
+use treekeeper_process::progress::NOTE;
 
 use super::complaint::{
     UNKNOWN_FIX, is_about_credential, is_disk_full, is_object_error, is_permanent, was_cut_off,
@@ -19,7 +20,6 @@ use super::process::{Input, Invocation, RemoteAccess};
 use super::refs::{self, Head, Remote};
 use super::text::escape;
 use super::url::Transport;
-use crate::progress::NOTE;
 
 /// The warning of a git that succeeded but skipped refs, because the remote lacks their history.
 const SHALLOW: &str = "shallow roots are not allowed";

@@ -8,6 +8,7 @@ use treekeeper_controller::Written;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
+use treekeeper_process::progress::Progress;
 use treekeeper_promotion::{Comparison, Divergence, FailedChange, short_digest};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::Rules;
@@ -15,7 +16,6 @@ use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 
 use crate::engine::{self, ChangedFile, ClusterFiles};
-use crate::progress::Progress;
 use crate::repository::Repository;
 use crate::worker::blocking;
 

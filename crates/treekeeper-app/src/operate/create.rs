@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
+use treekeeper_process::progress::{Amount, Progress};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::SecretNames;
@@ -13,7 +14,6 @@ use treekeeper_sync::operation::Depth;
 
 use super::audit;
 use crate::inspect::inventory::Inventory;
-use crate::progress::{Amount, Progress};
 use crate::solr::{LiveConfigsets, Solr};
 use crate::zk::{self, Session};
 
@@ -122,7 +122,7 @@ impl Creation<'_> {
                 .with_hint("`treekeeper doctor` checks each node in [solr]"));
             }
             if why != reported {
-                tracing::info!(target: crate::progress::NOTE, "waiting for Solr's nodes: {why}");
+                tracing::info!(target: treekeeper_process::progress::NOTE, "waiting for Solr's nodes: {why}");
                 reported = why;
             }
             tokio::time::sleep(NODES_POLL).await;

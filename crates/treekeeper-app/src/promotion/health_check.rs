@@ -8,6 +8,8 @@ use hyper::Method;
 use tokio::sync::Mutex;
 use treekeeper_controller::Written;
 use treekeeper_model::{Problem, Revision, quoted};
+use treekeeper_process::plaintext;
+use treekeeper_process::program::{self, Output, Program, ProgramError};
 use treekeeper_promotion::{Stage, WatchRules};
 use treekeeper_report::findings::Finding;
 use treekeeper_secrets::SecretNames;
@@ -16,8 +18,6 @@ use crate::config::Config;
 use crate::deploy::hooks::HookEnvironment;
 use crate::duration::duration;
 use crate::http::{Address, Authorities, Call, Client};
-use crate::plaintext;
-use crate::program::{self, Output, Program, ProgramError};
 use crate::solr::Solr;
 
 /// Each check is followed by a write to ZooKeeper.

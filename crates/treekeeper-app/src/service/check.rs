@@ -6,9 +6,9 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::{Problem, printable, quoted};
+use treekeeper_process::program::located;
 
 use crate::config::{self, Overrides};
-use crate::program::located;
 use crate::service::ClusterService;
 use crate::settings::Settings;
 use crate::settings::fleet_settings::FleetSettings;

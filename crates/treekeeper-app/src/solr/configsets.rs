@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::follow_up::Reload;
 use treekeeper_model::{SecretPaths, ZnodePath};
+use treekeeper_process::plaintext;
+use treekeeper_process::progress::{Amount, NOTE, Progress};
 use treekeeper_secrets::{MASK, SecretNames, is_secret_place, secrets_in};
 use treekeeper_solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Timestamp;
 
 use super::collections::{read_collection, read_collections};
-use crate::plaintext;
-use crate::progress::{Amount, NOTE, Progress};
 use crate::zk::{self, Session};
 
 /// A shorter value would also mask parts of words.

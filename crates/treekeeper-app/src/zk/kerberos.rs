@@ -5,9 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use treekeeper_gssapi::{Client, Error, Target, discard_tickets};
 use treekeeper_model::printable;
+use treekeeper_process::progress::NOTE;
 use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, SaslStep};
-
-use crate::progress::NOTE;
 
 /// Our Kerberos identity, and that of the servers.
 #[derive(Clone, PartialEq, Eq)]

@@ -17,12 +17,12 @@ use treekeeper_model::hardening::{
 use treekeeper_model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
 use treekeeper_model::{ZnodePath, printable};
 use treekeeper_plan::acls::FoundAcl;
+use treekeeper_process::progress::NOTE;
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_zookeeper::Error;
 
 use super::acl::NewAcls;
 use super::{Session, ZkError};
-use crate::progress::NOTE;
 
 impl Session {
     /// Reads the ACLs that the next new children of `parents` depend on. Errors are ignored, because they recur then.

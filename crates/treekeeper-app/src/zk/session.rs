@@ -13,6 +13,7 @@ use tokio::sync::OnceCell;
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::{ZnodePath, from_hex, hex, printable};
+use treekeeper_process::progress::{NOTE, Progress};
 use treekeeper_sync::exchange::SLOW_ROUND_TRIP;
 use treekeeper_zookeeper::{
     AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
@@ -24,7 +25,6 @@ use super::early_acls::EarlyAcls;
 use super::error::{ZkError, about};
 use super::options::SessionOptions;
 use super::round_trip::RoundTrip;
-use crate::progress::{NOTE, Progress};
 
 /// An open session. Clones share it; it ends when the last of them is dropped.
 #[derive(Clone)]

@@ -6,9 +6,9 @@ use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::process::Process;
-use treekeeper_app::program::{ProgramError, inherited};
 use treekeeper_convergence::Failed;
+use treekeeper_process::Process;
+use treekeeper_process::program::{ProgramError, inherited};
 use treekeeper_secrets::SecretNames;
 
 use super::leftover;
@@ -172,8 +172,8 @@ mod tests {
 
     /// Returns whether a process is there and no zombie.
     fn lives(id: &str) -> bool {
-        treekeeper_app::system::pid(id)
-            .and_then(treekeeper_app::system::Process::find)
+        treekeeper_process::system::pid(id)
+            .and_then(treekeeper_process::system::Process::find)
             .is_some()
     }
 

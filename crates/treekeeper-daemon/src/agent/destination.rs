@@ -11,7 +11,7 @@ use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
 use tempfile::NamedTempFile;
 use treekeeper_app::files::private_file::directory_of;
-use treekeeper_app::system::{is_mount_point, may_change_owners};
+use treekeeper_process::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.
 const MARK: &str = "treekeeper";

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process_group};
-use treekeeper_app::system::{PRINT_PROCESS, Process};
+use treekeeper_process::system::{PRINT_PROCESS, Process};
 
 /// The file that identifies the command's process.
 const FILE: &str = "command";

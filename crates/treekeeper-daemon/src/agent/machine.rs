@@ -5,12 +5,13 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use treekeeper_app::engine::intervene_on;
 use treekeeper_app::operate::audit;
-use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_convergence::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, Failed};
 use treekeeper_model::{ClusterVersion, DataVersion, Problem, Value};
+use treekeeper_process::progress::NOTE;
+use treekeeper_process::service_manager;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::intervention::{Command, Ending};
@@ -21,7 +22,6 @@ use super::output::OUTPUT;
 use super::sources::{Sources, SourcesError};
 use super::work::Work;
 use super::{Agent, BEGUN, leftover};
-use crate::service_manager;
 
 impl Machine for Agent {
     type Client = Session;

@@ -27,11 +27,11 @@ use sources::Sources;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::progress::NOTE;
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_convergence::agent::{self, Halt, Rules};
 use treekeeper_model::{Problem, ZnodePath, printable};
+use treekeeper_process::progress::NOTE;
 
 pub use preflight::{Preview, check, check_without_writing, preview};
 pub use repair::wrong_file;

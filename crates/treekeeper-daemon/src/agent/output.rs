@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use treekeeper_app::files::private_file::replace_with_mode;
-use treekeeper_app::system::punch_hole;
+use treekeeper_process::system::punch_hole;
 use treekeeper_secrets::SecretNames;
 
 /// The file's name in the run directory.

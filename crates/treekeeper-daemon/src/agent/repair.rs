@@ -4,7 +4,6 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use treekeeper_app::progress::NOTE;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_app::zk::{Session, ZkError};
@@ -12,6 +11,7 @@ use treekeeper_convergence::agent::Watch;
 use treekeeper_convergence::{Convergence, Failed};
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::{DataVersion, Value};
+use treekeeper_process::progress::NOTE;
 use treekeeper_sync::exchange::{Client, Found};
 
 use super::command;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use futures_util::future::select_all;
 use tokio::sync::watch;
+use treekeeper_process::service_manager;
 
 use crate::server::ServerConfig;
-use crate::service_manager;
 use crate::supervisor::{Fleet, Snapshot};
 
 /// Reports until the future is dropped. The watchdog is fed only when the cluster with the oldest heartbeat has a new

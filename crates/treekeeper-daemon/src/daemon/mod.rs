@@ -20,9 +20,9 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::runtime::Tokio;
 use treekeeper_model::Problem;
+use treekeeper_process::service_manager;
 
 use crate::server::{self, Server};
-use crate::service_manager;
 use crate::supervisor::Notice;
 
 pub use cluster::cluster_of_thread;

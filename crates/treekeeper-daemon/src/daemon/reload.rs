@@ -9,8 +9,8 @@ use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::notify::Recipient;
 use treekeeper_app::settings::principals::Principals;
-use treekeeper_app::system;
 use treekeeper_model::Problem;
+use treekeeper_process::{service_manager, system};
 use treekeeper_report::activity::ActivityKind;
 
 use super::Log;
@@ -18,7 +18,6 @@ use super::clusters::Clusters;
 use super::configured::{self, Configuration, LoadedConfiguration};
 use crate::notifier::NotifierSettings;
 use crate::server::{HookRules, Oidc, ServerConfig};
-use crate::service_manager;
 use crate::supervisor::{Fleet, Note};
 
 /// The parts of the daemon that a reload updates.

@@ -17,10 +17,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::http::{Authorities, Client};
-use treekeeper_app::progress::NOTE;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_app::zk::{SessionOptions, ZkError};
+use treekeeper_process::progress::NOTE;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::notification::{

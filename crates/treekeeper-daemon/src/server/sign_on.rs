@@ -10,8 +10,8 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use ring::rand::{SystemRandom, generate};
 use treekeeper_app::http::Address;
-use treekeeper_app::progress::NOTE;
 use treekeeper_model::hex;
+use treekeeper_process::progress::NOTE;
 use treekeeper_sync::operation::Timestamp;
 
 use super::gate::{Peer, status_of};

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
 use treekeeper_app::operate::audit;
-use treekeeper_app::progress::NOTE;
 use treekeeper_app::service::ClusterService;
 use treekeeper_controller::changes::Changes;
 use treekeeper_controller::daemon::Controls;
 use treekeeper_controller::signal::Receiver;
 use treekeeper_model::{Problem, ZnodePath, whole_seconds};
+use treekeeper_process::progress::NOTE;
 use treekeeper_promotion::HiddenNames;
 use treekeeper_reconciler::Schedule;
 use treekeeper_report::activity::ActivityReport;

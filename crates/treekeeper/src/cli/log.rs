@@ -8,8 +8,8 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use treekeeper_app::progress::NOTE;
 use treekeeper_model::printable;
+use treekeeper_process::progress::NOTE;
 
 use super::global::Global;
 use super::{log_format, say};

@@ -51,7 +51,7 @@ pub fn view(global: &Global, format: Option<PlanFormatArg>) -> Result<View, Prob
 /// Shows the output of programs that saw decrypted data, if `--show-secrets` asks for that on a terminal.
 pub fn reveal_program_output(show_secrets: bool) {
     if show_secrets && std::io::stdout().is_terminal() && std::io::stderr().is_terminal() {
-        treekeeper_app::plaintext::show();
+        treekeeper_process::plaintext::show();
     }
 }
 

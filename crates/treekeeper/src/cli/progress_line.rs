@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use treekeeper_app::engine::{Update, Updates, updates};
-use treekeeper_app::progress::{Amount, Work};
+use treekeeper_process::progress::{Amount, Work};
 use treekeeper_sync::operation::Event;
 
 use super::log_format;
@@ -110,7 +110,7 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use indicatif::TermLike;
-    use treekeeper_app::progress::Progress;
+    use treekeeper_process::progress::Progress;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode, ExitStatus};
 use futures_util::future::select_all;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 use tokio::signal::unix::{SignalKind, signal};
-use treekeeper_app::system::inherits_orphans;
+use treekeeper_process::system::inherits_orphans;
 
 /// The signals that are forwarded to the child, and SIGCHLD.
 const SIGNALS: [Signal; 5] = [

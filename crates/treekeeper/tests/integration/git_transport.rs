@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use treekeeper_app::git::{GitError, GitOptions, Limit, Mirror};
-use treekeeper_app::system;
+use treekeeper_process::system;
 use treekeeper_testkit::random::Random;
 
 use crate::support::mirror::{fetched, options, options_for, read, reported, revision};

@@ -7,10 +7,10 @@ use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, StepResult};
 use treekeeper_model::{Revision, SecretPaths, ZnodePath, abridged, printable};
 use treekeeper_plan::Plan;
+use treekeeper_process::program::{Output, Program, ProgramError};
 use treekeeper_sync::operation::{Hook, Receipt};
 
 use crate::deploy::syncer::Syncer;
-use crate::program::{Output, Program, ProgramError};
 
 /// The most characters that the cluster stores of the start of a failure message; it stores a quarter as many of the end.
 const REASON_MAX: usize = 400;

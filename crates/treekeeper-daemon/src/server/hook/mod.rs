@@ -20,7 +20,7 @@ use prometheus_client::metrics::family::Family;
 use signature::Verifier;
 use strum::{IntoStaticStr, VariantArray};
 use tokio::time::timeout;
-use treekeeper_app::progress::NOTE;
+use treekeeper_process::progress::NOTE;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_sync::operation::Timestamp;
 

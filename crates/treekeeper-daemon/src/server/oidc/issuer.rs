@@ -13,9 +13,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::{Mutex, watch};
 use treekeeper_app::http::{Address, Authorities, Call, Client};
-use treekeeper_app::progress::NOTE;
 use treekeeper_controller::access::claims::{Claims, spellings};
 use treekeeper_model::printable;
+use treekeeper_process::progress::NOTE;
 
 /// How long the provider may take for one request.
 const REQUEST_MAX: Duration = Duration::from_secs(5);

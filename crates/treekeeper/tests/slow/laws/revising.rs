@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use treekeeper_app::engine::{Decrypter, Decrypters};
 use treekeeper_app::git::{GitOptions, ReadLimits};
-use treekeeper_app::progress::Progress;
 use treekeeper_app::repository::Repository as Source;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Failure, Layers, Revision};
 use treekeeper_plan::TreeDigest;
+use treekeeper_process::progress::Progress;
 use treekeeper_sources::{Destination, Rules};
 use treekeeper_sync::operation::{Evaluation, KnownCommits, ValidFiles};
 use treekeeper_testkit::random::Random;

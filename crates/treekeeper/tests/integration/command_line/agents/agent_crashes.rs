@@ -9,7 +9,7 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use serde_json::Value;
-use treekeeper_app::system;
+use treekeeper_process::system;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Client, ConnectError, End, Options, SessionKey};
 

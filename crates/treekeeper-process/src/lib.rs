@@ -1,9 +1,21 @@
 //! Runs a child process in its own process group, passes on its output, and terminates the group on request.
 //!
-//! Git, the configured programs and the agent's commands all run here. This module has no limits of its own: the caller
-//! ends a process by returning an error for an event.
+//! Git, the configured programs and the agent's commands all run here. This crate knows none of them, nor ZooKeeper or
+//! the configuration.
+//!
+//! Start with [`Process`], which has no limits of its own: the caller ends it by returning an error for an [`Event`].
+//! [`program`] runs a configured command with a deadline, and [`system`] has everything that depends on Linux.
+//! [`progress`] and [`service_manager`] report the state of our own process.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod pipes;
+pub mod plaintext;
+pub mod program;
+pub mod progress;
+pub mod service_manager;
+pub mod system;
 
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;

@@ -12,8 +12,7 @@ use rustix::fs::{Access, access};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::plaintext;
-use crate::process::{Event, Process, keep_end};
+use crate::{Event, Process, keep_end, plaintext};
 
 /// The environment variables that a program inherits; others may hold secrets.
 const PASSED: [&str; 7] = ["PATH", "HOME", "USER", "LOGNAME", "LANG", "TZ", "TMPDIR"];

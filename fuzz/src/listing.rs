@@ -7,7 +7,7 @@ pub fn listing(bytes: &[u8]) {
         .split(|byte| *byte == 0)
         .filter(|record| !record.is_empty())
         .collect();
-    match treekeeper_app::git::read_listing(bytes) {
+    match treekeeper_git::read_listing(bytes) {
         Ok(entries) => {
             assert_eq!(entries.len(), records.len());
             for (entry, record) in entries.iter().zip(&records) {

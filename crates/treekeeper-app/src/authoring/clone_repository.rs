@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::store::records;
+use treekeeper_git::{self as git, CloneRemote, UserClone};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::code::Code;
 use treekeeper_model::safeguards::SafeguardRecord;
@@ -20,7 +21,6 @@ use super::worktree::{self, DeployedFiles};
 use crate::actor::machine;
 use crate::config::{Overrides, StandIn};
 use crate::engine;
-use crate::git::{self, CloneRemote, UserClone};
 use crate::session::{on_session, with_short_connect_timeout};
 use crate::settings::Settings;
 use crate::zk;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tempfile::NamedTempFile;
+use treekeeper_git::{self as git, GitError, ReadLimits};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_report::diagnostics;
 use treekeeper_report::files::{FileForm, FileReport, FormatReport};
@@ -17,7 +18,6 @@ use treekeeper_treefile::{self as treefile, Diagnostic, ParseLimits};
 use crate::files::file_error::FileError;
 use crate::files::private_file::directory_of;
 use crate::files::source_file::source_file;
-use crate::git::{self, GitError, ReadLimits};
 
 /// A file and the result of its format check.
 pub struct CheckedFile {

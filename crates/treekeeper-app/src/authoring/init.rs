@@ -14,6 +14,9 @@ use std::path::{Path, PathBuf};
 use treekeeper_adoption::{
     ATTRIBUTES, AdoptedSubtree, Destination, DirectoryContents, FormatRule, NEW_SETTINGS, Repository, System,
 };
+use treekeeper_git::{
+    self as git, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
+};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, SharedBytes, ZnodePath, printable};
 use treekeeper_process::progress::{Amount, Progress};
@@ -23,9 +26,6 @@ use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
 use crate::engine;
 use crate::files::file_error::FileError;
-use crate::git::{
-    self, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
-};
 
 /// Returns a small subtree to start with.
 pub fn example() -> AdoptedSubtree {

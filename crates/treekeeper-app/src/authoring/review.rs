@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use treekeeper_git::{self as git, Snapshot, WorktreeError, local_commits};
 use treekeeper_model::{Problem, Revision, printable, quoted};
 use treekeeper_report::base::{BaseReport, ReviewedCommits};
 use treekeeper_sync::operation::KnownCommits;
 
 use super::worktree::{Worktree, candidates};
-use crate::git::{self, Snapshot, WorktreeError, local_commits};
 use crate::settings::Settings;
 
 const UNSHALLOW: &str = "fetch the base with `git fetch --unshallow origin \

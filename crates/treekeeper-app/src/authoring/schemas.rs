@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_git::{self as git, AsCommitted, Committed, DirectoryFiles, ReadLimits};
 use treekeeper_model::SourceFile;
 use treekeeper_sources::validation::{Checks, Rule};
 use treekeeper_treefile::Diagnostic;
 
 use crate::engine;
-use crate::git::{self, AsCommitted, Committed, DirectoryFiles, ReadLimits};
 
 /// Compiles rules, each with the directory of its settings file.
 ///

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use treekeeper_git::{
+    self as git, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE,
+};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Layers, Mount, Ownership, Problem, SourceFile, printable};
 use treekeeper_report::diagnostics;
@@ -20,7 +23,6 @@ use super::schemas;
 use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
 use crate::files::file_error::FileError;
 use crate::files::first_mounts;
-use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
 
 /// Tree files, each named by the path that the user knows it by.
 pub struct TreeFiles {

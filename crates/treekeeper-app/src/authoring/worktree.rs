@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use treekeeper_git::{self as git, SETTINGS_FILE, Snapshot};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_treefile::named_files;
@@ -11,7 +12,6 @@ use treekeeper_treefile::named_files;
 use crate::engine;
 use crate::files::file_error::FileError;
 use crate::files::first_mounts;
-use crate::git::{self, SETTINGS_FILE, Snapshot};
 use crate::settings::Settings;
 
 /// A snapshot of the files in a directory.

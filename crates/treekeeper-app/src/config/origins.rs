@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use treekeeper_git::GitUrl;
 use treekeeper_model::Problem;
 use treekeeper_secrets::{MASK, masked_text};
 
@@ -15,7 +16,6 @@ use super::catalogue::{KeyEntry, keys, sections};
 use super::clusters::Sources;
 use super::overrides::Overrides;
 use super::{Layer, Source, environment, files};
-use crate::git::GitUrl;
 
 /// The complete configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

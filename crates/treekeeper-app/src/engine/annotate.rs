@@ -1,5 +1,6 @@
 //! Completes a receipt with facts about the files that the operation did not read.
 
+use treekeeper_git::{EntryChange, Mirror};
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sources::{Rules, unmounted_warning};
@@ -8,7 +9,6 @@ use treekeeper_sync::operation::{Outcome, Receipt};
 
 use super::mounts::within;
 use super::{RepositorySource, without_effect};
-use crate::git::{EntryChange, Mirror};
 
 /// Returns whether [`annotate`] has anything to look up.
 pub(super) fn needs_annotation(receipt: &Receipt) -> bool {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::Mirrored;
+use treekeeper_git::failure;
 use treekeeper_model::{Failure, Revision};
 use treekeeper_promotion::{Branch, Divergence};
 
 use super::RepositorySource;
 use super::git_thread::GitThread;
-use crate::git::failure;
 
 /// The number of commits that are listed. Unlisted commits count as older than all listed ones, and cannot be promoted.
 const COMMITS_MAX: usize = 5_000;

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use treekeeper_git::{CommitFiles, Entry, Mirror, ReadLimits, TreeFiles, failure, is_settings_file};
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::validation::{Checks, ValidationSummary};
 use treekeeper_sources::{self as layer, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
@@ -16,7 +17,6 @@ use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
 use super::mounts::mounted;
 use super::settings::{RepositorySettings, settings_of};
-use crate::git::{CommitFiles, Entry, Mirror, ReadLimits, TreeFiles, failure, is_settings_file};
 
 /// The desired tree and the settings of a valid commit.
 pub(super) struct CommitTree {

@@ -3,9 +3,8 @@
 
 use std::thread::{self, JoinHandle};
 
+use treekeeper_git::{GitError, GitOptions, Halt, Mirror};
 use treekeeper_model::Revision;
-
-use crate::git::{GitError, GitOptions, Halt, Mirror};
 
 /// A fetch in progress. Dropping it stops git.
 #[derive(Debug)]

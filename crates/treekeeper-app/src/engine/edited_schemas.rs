@@ -1,9 +1,9 @@
 //! The files that a pull request edits and that may be Solr schemas, whether or not a mount covers them.
 
+use treekeeper_git::{EntryChange, ReadLimits};
 use treekeeper_model::{Failure, Revision, SourceFile};
 
 use super::RepositorySource;
-use crate::git::{EntryChange, ReadLimits};
 
 /// The most files that are read to find schemas.
 const SCHEMAS_READ_MAX: usize = 500;

@@ -5,15 +5,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_git::{
+    Changed, CommitFiles, Entry, EntryChange, FileSource, failure, is_layer_file, is_tree_file,
+};
 use treekeeper_model::file_path::{below, spelled};
 use treekeeper_model::{Failure, Layout, Mount, Revision, SourceFile};
 use treekeeper_sources::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
 use treekeeper_treefile::{directory_of, named_files};
 
 use super::RepositorySource;
-use crate::git::{
-    Changed, CommitFiles, Entry, EntryChange, FileSource, failure, is_layer_file, is_tree_file,
-};
 
 /// The most changed files whose keys are compared with those of later layers. Further ones count as deployed.
 const COMPARED_MAX: usize = 500;

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_git::{Entry, EntryKind, FileSource, GitError};
 use treekeeper_model::{SharedBytes, SourceFile};
 use treekeeper_sources::Rules;
 use treekeeper_treefile::budget::stored_file_bytes;
 use treekeeper_treefile::{FileValues, NotReadable, named_files};
 
 use super::mounts::read_data;
-use crate::git::{Entry, EntryKind, FileSource, GitError};
 
 /// With more paths than this, the whole directory is listed instead of each path.
 const PATHS_MAX: usize = 1_000;

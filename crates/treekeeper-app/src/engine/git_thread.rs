@@ -5,10 +5,10 @@ use std::thread::{self, JoinHandle};
 
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
+use treekeeper_git::Halt;
 use treekeeper_model::Failure;
 
 use super::RepositorySource;
-use crate::git::Halt;
 
 /// As large as the stack on which `validate` checks a commit against its schemas.
 const STACK_BYTES: usize = 8 << 20;

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use treekeeper_git::{Entry, EntryKind, FileSink, FileSource, GitError};
 use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
 use treekeeper_sources::{
     self as layer, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile,
@@ -11,8 +12,6 @@ use treekeeper_sources::{
 };
 use treekeeper_treefile::Diagnostic;
 use treekeeper_treefile::budget::{Budget, ZNODE_BYTES, path_cost};
-
-use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
 
 /// A chunk of memory that has reached this size takes no further file.
 const CHUNK_BYTES: usize = 64 << 20;

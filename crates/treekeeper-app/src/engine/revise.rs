@@ -12,6 +12,7 @@ use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
+use treekeeper_git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 use treekeeper_model::SourceFile;
 use treekeeper_process::progress::{Amount, Progress};
 use treekeeper_sources::{Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules};
@@ -20,7 +21,6 @@ use treekeeper_treefile::budget::Budget;
 use super::commit_tree::{CommitReader, CommitTree, Listing};
 use super::mounts::{list_mounts_within, read_mounted, within};
 use super::settings::{RepositorySettings, settings_of};
-use crate::git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 
 /// The maximum number of threads that evaluate files.
 const THREADS_MAX: usize = 8;

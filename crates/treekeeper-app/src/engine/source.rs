@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_controller::Mirrored;
+use treekeeper_git::{
+    BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
+    failure,
+};
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
@@ -20,10 +24,6 @@ use super::early_fetch::EarlyFetch;
 use super::file_values::with_file_values;
 use super::mounts::{MountedTree, content, list_mounts, mounted};
 use super::settings::RepositorySettings;
-use crate::git::{
-    BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
-    failure,
-};
 
 /// A repository, fetched into a bare mirror on first use.
 pub struct RepositorySource {

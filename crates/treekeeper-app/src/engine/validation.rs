@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use treekeeper_git::{CommitFiles, FileSource, GitError, failure};
 use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_sources::DeclaredMount;
 use treekeeper_sources::validation::{Checks, Sources};
@@ -11,7 +12,6 @@ use treekeeper_sources::validation::{Checks, Sources};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::mounts::read_data;
 use super::settings::RepositorySettings;
-use crate::git::{CommitFiles, FileSource, GitError, failure};
 
 /// The size limit of one file of a schema.
 const SCHEMA_BYTES_MAX: u64 = 4 << 20;

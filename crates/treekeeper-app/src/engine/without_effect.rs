@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use treekeeper_git::{EntryChange, is_layer_file};
 use treekeeper_model::file_path::below;
 use treekeeper_model::{Failure, NAMED_DETAILED_MAX, Revision, listed, printable};
 use treekeeper_sources::{MountSources, Rules, is_readme, unmounted_files};
@@ -13,7 +14,6 @@ use treekeeper_sync::operation::{Outcome, Receipt};
 
 use super::RepositorySource;
 use super::file_effects::{ChangedFile, ClusterFiles, Effect};
-use crate::git::{EntryChange, is_layer_file};
 
 /// Returns the last synced commit and the new one, if the receipt should name the files that differ.
 pub(super) fn compared_commits(receipt: &Receipt) -> Option<[Revision; 2]> {

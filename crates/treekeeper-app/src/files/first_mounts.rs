@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use treekeeper_adoption::first_mounts;
+use treekeeper_git::{self as git, Committed, SETTINGS_FILE};
 use treekeeper_model::remedy::Remedy;
 use treekeeper_model::{Failure, Problem};
-
-use crate::git::{self, Committed, SETTINGS_FILE};
 
 /// Replaces the hint of a failure by a repository file for `files`, if they have configsets or Spring files.
 pub fn suggest(failure: &mut Failure, files: &[String]) {

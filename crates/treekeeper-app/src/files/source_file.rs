@@ -5,12 +5,12 @@ use std::io::Read;
 use std::iter;
 use std::path::Path;
 
+use treekeeper_git::{DirectoryFiles, GitError, ReadLimits, escape};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_sources::Rules;
 
 use super::file_error::FileError;
 use crate::engine::with_file_values;
-use crate::git::{DirectoryFiles, GitError, ReadLimits, escape};
 
 /// The file name that is shown for standard input.
 const STANDARD_INPUT: &str = "<stdin>";

@@ -21,12 +21,12 @@ use treekeeper_sync::operation::{KnownCommits, Timestamp};
 use treekeeper_treefile::{self as treefile, FileTree};
 
 pub use super::blame_input::BlameInput;
+use treekeeper_git::{BlamedCommit, escape};
 use treekeeper_model::Problem;
 
 use super::value_history::{self, Definition, Definitions};
 use super::znode_comparison::{ZnodeComparison, is_sealed};
 use crate::engine::{RepositorySettings, RepositorySource};
-use crate::git::{BlamedCommit, escape};
 use crate::zk::ZkError;
 
 /// The most properties of a znode whose last change is looked up.

@@ -5,13 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_git::escape;
 use treekeeper_model::{Revision, ZnodePath};
 use treekeeper_plan::{Change, property_changes};
 use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::operation::{KnownCommits, Receipt};
 use treekeeper_treefile::{self as treefile, FileValues};
 
-use crate::git::escape;
 use crate::repository::Repository;
 
 /// Larger plans are not annotated, since users read them only in part.

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use treekeeper_git::{CommitMetadata, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Layers, Revision, history, utc};
 use treekeeper_report::history::{CommitReport, Commits};
@@ -15,7 +16,6 @@ use treekeeper_sync::operation::Timestamp;
 
 use self::memory::GenerationRecord;
 use crate::engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};
-use crate::git::{CommitMetadata, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 
 /// The git repository that holds the tree files.
 #[derive(Clone, Debug)]
@@ -137,7 +137,7 @@ impl Repository {
 
     /// Returns the branch that is followed: the configured one, else the remote's default as it was last seen.
     pub fn followed_branch(&self) -> Option<String> {
-        crate::git::Mirror::open(self.options.clone())
+        treekeeper_git::Mirror::open(self.options.clone())
             .ok()?
             .followed_branch()
     }

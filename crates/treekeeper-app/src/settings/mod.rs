@@ -21,6 +21,7 @@ pub(super) mod zkdeployment;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use treekeeper_git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
@@ -47,7 +48,6 @@ use crate::deploy::policy::{self, SyncPolicy};
 use crate::deploy::syncer::Syncer;
 use crate::deploy::{access, hooks};
 use crate::engine::Decrypters;
-use crate::git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
 use crate::promotion::health_check::HealthCheck;
 use crate::repository::memory::GenerationRecord;
 use crate::repository::mirror_place::{default_mirror, mirror_in};

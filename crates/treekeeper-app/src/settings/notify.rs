@@ -240,9 +240,10 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_git::{GitOptions, ReadLimits};
+
     use super::*;
     use crate::config::Config;
-    use crate::git::{GitOptions, ReadLimits};
 
     /// Returns the names of all recipients, or the error; `FILE` is a file with this secret.
     fn names(text: &str, secret: &str) -> String {

@@ -337,7 +337,7 @@ impl DaemonMetrics {
 #[cfg(test)]
 mod tests {
     use prometheus_client::encoding::text::encode;
-    use treekeeper_app::git::GitError;
+    use treekeeper_git::GitError;
     use treekeeper_model::Failure;
     use treekeeper_model::cluster::ClusterReading;
     use treekeeper_status::drift::{Drift, UnknownDrift};

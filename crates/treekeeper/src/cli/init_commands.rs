@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_app::authoring::clone_repository::{RecordedCluster, may_deploy};
 use treekeeper_app::authoring::init::Target;
-use treekeeper_app::git::{UserClone, top_of_clone};
 use treekeeper_app::settings::Settings;
+use treekeeper_git::{UserClone, top_of_clone};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::file_path::spelled;
 

@@ -2,7 +2,7 @@
 //!
 //! What is in a commit, transports and the mirror on disk have their own files.
 
-use treekeeper_app::git::{GitError, Mirror, ReadLimits, escape};
+use treekeeper_git::{GitError, Mirror, ReadLimits, escape};
 use treekeeper_model::Relation;
 
 use crate::support::mirror::{fetched, options, read, reported, revision, without_place};

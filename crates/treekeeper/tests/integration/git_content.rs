@@ -5,7 +5,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use treekeeper_app::git::{GitError, ReadLimits, read_directory, read_files};
+use treekeeper_git::{GitError, ReadLimits, read_directory, read_files};
 
 use crate::support::mirror::{fetched, options, read, read_with, reported, without_place};
 use crate::support::repository::Repository;

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use treekeeper_app::git::{GitError, Mirror, ReadLimits};
+use treekeeper_git::{GitError, Mirror, ReadLimits};
 
 use crate::support::mirror::{fetched, options, options_for, read, revision, without_place};
 use crate::support::repository::{Repository, text_of};

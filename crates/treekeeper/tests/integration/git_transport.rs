@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use treekeeper_app::git::{GitError, GitOptions, Limit, Mirror};
+use treekeeper_git::{GitError, GitOptions, Limit, Mirror};
 use treekeeper_process::system;
 use treekeeper_testkit::random::Random;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_app::git::{Environment, GitError, GitOptions, Mirror, ReadLimits};
+use treekeeper_git::{Environment, GitError, GitOptions, Mirror, ReadLimits};
 use treekeeper_model::Revision;
 use treekeeper_testkit::repository::Repository;
 

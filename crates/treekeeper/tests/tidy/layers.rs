@@ -335,7 +335,7 @@ fn upward_or_sibling_import_is_detected() {
         "let x = super::super::exchange::x();",
     );
     assert!(up.ends_with("must not import `exchange`"), "{up}");
-    let aside = found("crates/treekeeper-app/src/git/mod.rs", "use crate::zk::Session;");
+    let aside = found("crates/treekeeper-git/src/lib.rs", "use crate::zk::Session;");
     assert!(aside.ends_with("`git` must not import `zk`"), "{aside}");
     let nowhere = found(&format!("{core}/attic.rs"), "");
     assert!(nowhere.contains("is on no layer"), "{nowhere}");

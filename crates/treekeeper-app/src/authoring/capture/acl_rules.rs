@@ -6,6 +6,7 @@ use std::path::Path;
 
 use treekeeper_adoption::Additions;
 use treekeeper_adoption::capture::{Capture, WorkingCopy};
+use treekeeper_git::SETTINGS_FILE;
 use treekeeper_model::acl::{ADMIN, READ};
 use treekeeper_model::acl_rules::{ANYONE, AclRule};
 use treekeeper_model::{Problem, Subtrees, ZnodePath, file_path};
@@ -14,7 +15,6 @@ use treekeeper_report::acl_rules::{ExportedRules, LiveAcls, subtree_glob};
 use super::LiveDrift;
 use crate::authoring::export_files::acl_sections;
 use crate::authoring::repository_file::RepositoryFile;
-use crate::git::SETTINGS_FILE;
 
 /// The new znodes that git would give to more readers than they have.
 pub(super) struct ClosedZnodes {

@@ -11,6 +11,7 @@ use std::iter::successors;
 use std::path::{Path, PathBuf};
 
 use treekeeper_adoption::capture::{self, Capture, DriftedZnode, Reason, WorkingCopy};
+use treekeeper_git::{self as git, ReadLimits};
 use treekeeper_model::acl::Identity;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
@@ -24,7 +25,6 @@ use treekeeper_sync::operation::Scope;
 use treekeeper_treefile::Diagnostic;
 
 use self::acl_rules::ClosedZnodes;
-use crate::git::{self, ReadLimits};
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::repository::Repository;
 use crate::zk::{self, ReadMethod, Session};

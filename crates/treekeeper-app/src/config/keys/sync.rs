@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
+use treekeeper_git::{self as git, ProcessLimits, ReadLimits};
 use treekeeper_model::Layers;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;
 use treekeeper_plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
 use treekeeper_treefile::ParseLimits;
 
 use crate::duration::seconds;
-use crate::git::{self, ProcessLimits, ReadLimits};
 use crate::zk::SessionOptions;
 
 /// Top-level znodes that hold runtime state.

@@ -1,7 +1,7 @@
 //! Webhook payloads. Only the branch and the repository's addresses are read.
 
 use serde::Deserialize;
-use treekeeper_app::git::server_path;
+use treekeeper_git::server_path;
 
 /// The followed branch and repository, in the form that payloads are compared with.
 #[derive(Clone, Debug, Default)]

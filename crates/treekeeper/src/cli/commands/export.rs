@@ -14,7 +14,6 @@ use treekeeper_app::actor::actor;
 use treekeeper_app::authoring::init::recognized_applications;
 use treekeeper_app::authoring::{export_files as files, export_secrets};
 use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
-use treekeeper_app::git::SETTINGS_FILE;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::inspect::acls::known_identities;
 use treekeeper_app::inspect::trees::TreeReader;
@@ -22,6 +21,7 @@ use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::{self, SessionOptions};
 use treekeeper_controller::znode_path::znode_path;
+use treekeeper_git::SETTINGS_FILE;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,

@@ -1,8 +1,8 @@
 //! `explain`: what it prints, and the failures of the adapters that it must know; no server is needed.
 
 use insta::assert_snapshot;
-use treekeeper_app::git::GitError;
 use treekeeper_app::zk::ZkError;
+use treekeeper_git::GitError;
 use treekeeper_report::explain::find;
 
 use crate::support::treekeeper::Treekeeper;
@@ -347,7 +347,7 @@ fn git_error_messages_match_their_explanations() {
         },
         GitError::NotAFile {
             path: "b.zk".to_owned(),
-            kind: treekeeper_app::git::EntryKind::Symlink,
+            kind: treekeeper_git::EntryKind::Symlink,
         },
         GitError::FileTooLarge {
             path: "big.zk".to_owned(),

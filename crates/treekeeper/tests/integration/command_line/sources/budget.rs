@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use treekeeper_app::engine::{CommitCache, RepositorySource};
-use treekeeper_app::git::{GitOptions, ReadLimits};
+use treekeeper_git::{GitOptions, ReadLimits};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::KnownCommits;
 use treekeeper_testkit::repository::Repository;

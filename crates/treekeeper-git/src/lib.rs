@@ -1,10 +1,15 @@
-//! Reads tree files from git: a bare mirror maintained by the git command, one commit at a time.
+//! Reads files from git: a bare mirror maintained by the git command, one commit at a time.
 //!
-//! This adapter never imports `zk`, `engine` or `cli`, never talks to ZooKeeper, and never creates a work tree: files
-//! are read from the object store at a commit that was resolved once.
+//! This crate knows nothing of the tree language, the gates, the status or ZooKeeper. It never creates a work tree:
+//! files are read from the object store at a commit that was resolved once.
+//!
+//! Start with [`Mirror`] and its [`GitOptions`]. [`UserClone`] is the clone that a command runs in.
 //!
 //! All text from a repository (names, subjects, branch names, git's output) is untrusted.
 //! Messages of [`GitError`] are already escaped; [`CommitMetadata`] is not: print it through [`escape`].
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod address;
 mod below;

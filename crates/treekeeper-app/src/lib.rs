@@ -19,7 +19,6 @@ pub mod doctor;
 pub mod duration;
 pub mod engine;
 pub mod files;
-pub mod http;
 pub mod inspect;
 pub mod operate;
 pub mod promotion;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use hyper::Method;
 use tokio::sync::Mutex;
 use treekeeper_controller::Written;
+use treekeeper_http::{Address, Authorities, Call, Client};
 use treekeeper_model::{Problem, Revision, quoted};
 use treekeeper_process::plaintext;
 use treekeeper_process::program::{self, Output, Program, ProgramError};
@@ -17,7 +18,6 @@ use treekeeper_secrets::SecretNames;
 use crate::config::Config;
 use crate::deploy::hooks::HookEnvironment;
 use crate::duration::duration;
-use crate::http::{Address, Authorities, Call, Client};
 use crate::solr::Solr;
 
 /// Each check is followed by a write to ZooKeeper.

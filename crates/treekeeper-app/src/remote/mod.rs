@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use treekeeper_controller::access::{ROLE_HEADER, is_fleet_name};
+use treekeeper_http::{Address, Authorities, Call, Client, HttpError, with_query};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, phrase, printable, quoted};
@@ -22,7 +23,6 @@ use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_sync::action::{ActionRequest, Role};
 
 use super::config::read_text;
-use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};
 
 /// The timeout of one request. A daemon responds within 5 s.
 const PATIENCE: Duration = Duration::from_secs(15);

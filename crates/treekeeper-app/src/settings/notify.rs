@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strum::VariantArray;
+use treekeeper_http::Address;
 use treekeeper_model::Problem;
 use treekeeper_report::notification::{Event, Sink, Subscription};
 
 use crate::config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
-use crate::http::Address;
 use crate::repository::Repository;
 
 /// The shortest secret that signs requests: a shorter one can be guessed.

@@ -2,10 +2,10 @@
 
 use treekeeper_controller::access::claims::Rule;
 use treekeeper_controller::access::is_fleet_name;
+use treekeeper_http::Address;
 use treekeeper_model::{Problem, printable};
 
 use crate::config::{OidcKeys, OidcRuleKeys};
-use crate::http::Address;
 
 const SESSION_SECRET_BYTES_MIN: usize = 32;
 

@@ -58,7 +58,7 @@ impl ServeSettings {
                 "serve.poll and serve.rescan must be at least 1s",
             ));
         }
-        if let Some(Err(why)) = keys.url.as_deref().map(crate::http::Address::parse) {
+        if let Some(Err(why)) = keys.url.as_deref().map(treekeeper_http::Address::parse) {
             return Err(Problem::configuration(format!("serve.url: {why}")));
         }
 

@@ -7,11 +7,11 @@ use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use treekeeper_controller::Runtime;
+use treekeeper_http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
 use treekeeper_solr::{self as solr, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
 
-use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use crate::runtime::Tokio;
 
 /// How long polls repeat a complete answer about indexes, and an incomplete one.

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use treekeeper_http::Address;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_report::findings::Finding;
 use treekeeper_solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 use treekeeper_sync::exchange::Client;
 
 use super::client::Solr;
-use crate::http::Address;
 use crate::zk::{Session, ZkError};
 
 const SUBJECT: &str = "solr";

@@ -8,8 +8,8 @@ use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use treekeeper_app::config::ForgeKey;
-use treekeeper_app::http::Call;
 use treekeeper_app::settings::notify::Forge;
+use treekeeper_http::Call;
 use treekeeper_model::hex;
 use treekeeper_report::notification::{CommitStatus, DeliveryOutcome, Progress};
 

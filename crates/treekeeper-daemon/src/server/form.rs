@@ -1,6 +1,6 @@
 //! URL encoding of form bodies and query strings.
 
-pub(super) use treekeeper_app::http::with_query as address;
+pub(super) use treekeeper_http::with_query as address;
 
 /// The address of a form that was not submitted, with its input.
 #[derive(Clone)]

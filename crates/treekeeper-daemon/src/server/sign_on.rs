@@ -9,7 +9,7 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use ring::rand::{SystemRandom, generate};
-use treekeeper_app::http::Address;
+use treekeeper_http::Address;
 use treekeeper_model::hex;
 use treekeeper_process::progress::NOTE;
 use treekeeper_sync::operation::Timestamp;

@@ -12,8 +12,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::{Mutex, watch};
-use treekeeper_app::http::{Address, Authorities, Call, Client};
 use treekeeper_controller::access::claims::{Claims, spellings};
+use treekeeper_http::{Address, Authorities, Call, Client};
 use treekeeper_model::printable;
 use treekeeper_process::progress::NOTE;
 

@@ -1,7 +1,13 @@
 //! The client for outgoing HTTP, built on `reqwest`, with limits on time, size and redirects.
 //!
 //! Redirects are followed only within an origin, so that a request reaches no server but the configured one. Errors
-//! name only the origin of an address, since paths and queries may hold secrets.
+//! name only the origin of an address, since paths and queries may hold secrets. This crate knows no service that it
+//! calls.
+//!
+//! Start with [`Client`], which sends a [`Call`] to an [`Address`].
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod address;
 mod error;

@@ -14,6 +14,8 @@ use treekeeper_model::safeguards::SafeguardRecord;
 use treekeeper_model::{
     CommandLine, NAMED_MAX, Observed, Overlay, Phrase, Problem, Revision, listed, printable,
 };
+use treekeeper_session as zk;
+use treekeeper_session::short_lived::{on_session, with_short_connect_timeout};
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::operation::Depth;
 
@@ -21,9 +23,7 @@ use super::worktree::{self, DeployedFiles};
 use crate::actor::machine;
 use crate::config::{Overrides, StandIn};
 use crate::engine;
-use crate::session::{on_session, with_short_connect_timeout};
 use crate::settings::Settings;
-use crate::zk;
 
 /// The name of the commit that is checked out.
 const HEAD: &str = "HEAD";

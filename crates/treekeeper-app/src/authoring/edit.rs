@@ -13,6 +13,7 @@ use treekeeper_model::{
 };
 use treekeeper_plan::Trim;
 use treekeeper_secrets::{MASK, SecretNames, looks_secret};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_sources::{self as layer, Graft, Rules, merge_at};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
@@ -20,7 +21,6 @@ use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
 use crate::deploy::syncer::Syncer;
 use crate::engine::Job;
 use crate::inspect::{link_problem, resolve};
-use crate::zk::{self, Session};
 
 /// Returns the path to import to.
 ///

@@ -8,12 +8,12 @@ use treekeeper_model::acl_rules::{ANYONE, AclPolicy, SELF};
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_model::{Problem, printable, quoted};
+use treekeeper_session::NewAcl;
 use treekeeper_sources::Destination;
 
 use crate::config::{AclKeys, Config, DecryptKeys, HardeningKeys, IdentityKey, PrincipalKey};
 use crate::duration::duration;
 use crate::engine::{Decrypter, Decrypters};
-use crate::zk::NewAcl;
 
 /// How long a program may take for one file, unless its section says otherwise: enough for a round trip to a KMS.
 const DECRYPT_TIMEOUT: Duration = Duration::from_secs(30);

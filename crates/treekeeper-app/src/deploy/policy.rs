@@ -16,6 +16,7 @@ use treekeeper_model::{
     ZnodePath, printable,
 };
 use treekeeper_plan::{BatchLimits, DeleteBudget, WireSizes};
+use treekeeper_session::{self as zk, SessionOptions};
 use treekeeper_sources::Rules;
 use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::action::{Overrides, managed_root};
@@ -27,7 +28,6 @@ use super::hooks;
 use crate::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use crate::engine;
 use crate::operate::hosts::host_rules;
-use crate::zk::{self, SessionOptions};
 
 /// The rules for every sync and edit of this process.
 #[derive(Clone, Debug)]

@@ -3,11 +3,11 @@
 use treekeeper_model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Ownership, Problem, ZnodePath, phrase, printable};
+use treekeeper_session::{self as zk, BackupFault, Session};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
 use crate::engine::Job;
-use crate::zk::{self, BackupFault, Session};
 
 /// Whether a restore writes the znodes or only plans that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

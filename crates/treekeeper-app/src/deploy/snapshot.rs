@@ -11,13 +11,13 @@ use treekeeper_model::remedy::{FileRemedy, Retry};
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, printable, utc};
 use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_secrets::{Redaction, SecretNames};
+use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 
 use crate::files::file_error::FileError;
 use crate::files::private_file::{random_key, replace};
 use crate::files::text_file::{read_at_most, too_large};
 use crate::inspect::trees::TreeReader;
-use crate::zk::{self, Session, ZkError};
 
 /// A larger file is not the snapshot of a tree within the limits.
 const BYTES_MAX: usize = 1 << 30;

@@ -2,6 +2,7 @@
 
 use treekeeper_model::safeguards::Safeguards;
 use treekeeper_promotion::OnFailure;
+use treekeeper_session::SessionOptions;
 use treekeeper_sync::operation::{Context, Hook, Operation, Receipt};
 
 use super::hooks::HookEnvironment;
@@ -9,7 +10,6 @@ use super::policy::SyncPolicy;
 use crate::engine::{ConnectionOptions, Job, RepositorySource};
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::solr::Solr;
-use crate::zk::SessionOptions;
 
 /// The settings that all operations on a cluster share.
 #[derive(Clone)]

@@ -7,11 +7,10 @@ use treekeeper_model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode}
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::{LiveTree, Observed, ZnodePath, counted, listed, phrase, printable};
 use treekeeper_report::findings::Finding;
+use treekeeper_session::{PermissionCheck, Quota, ZkError};
 use treekeeper_status::DAEMON_DOWN_HINT;
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::operation::{Restricted, Scope};
-
-use crate::zk::{PermissionCheck, Quota, ZkError};
 
 /// How many items of a kind are shown: more would hide the first.
 const SHOWN_MAX: usize = 5;

@@ -6,9 +6,9 @@ use treekeeper_model::hardening::{Hardening, HardeningArea};
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_report::enforcement::Enforcement;
 use treekeeper_report::findings::Finding;
+use treekeeper_session::{OwnZnode, Session, ZkError};
 
 use crate::operate::harden::Hardener;
-use crate::zk::{OwnZnode, Session, ZkError};
 
 const SUBJECT: &str = "hardening";
 const ENFORCEMENT: &str = "enforcement";

@@ -20,6 +20,7 @@ use treekeeper_model::remedy::Fix;
 use treekeeper_model::{DesiredTree, Problem, ZnodePath, counted, printable};
 use treekeeper_report::enforcement::Enforcement;
 use treekeeper_report::findings::{Finding, Level};
+use treekeeper_session::{self as zk, Session, SessionOptions, ZkError};
 use treekeeper_sources::{self as layer, Rules};
 use treekeeper_status::observation::ReadingWithRecords;
 use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};
@@ -29,7 +30,6 @@ use self::verdict::Product;
 use super::repository::Repository;
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::solr::{self, Solr};
-use crate::zk::{self, Session, SessionOptions, ZkError};
 
 /// Timeout of one ZooKeeper request.
 const REQUEST_MAX: Duration = Duration::from_secs(5);

@@ -5,8 +5,7 @@ use std::time::Duration;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::{brief_duration, printable};
 use treekeeper_report::findings::Finding;
-
-use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
+use treekeeper_session::{PersistentWatches, ServerAnswer, ZkError};
 
 /// The first git that knows every option in use (`fetch --no-write-fetch-head`).
 const GIT_MIN: (u32, u32) = (2, 31);
@@ -301,9 +300,9 @@ pub fn identity(identities: Option<Vec<Identity>>) -> Finding {
 #[cfg(test)]
 mod tests {
     use treekeeper_report::findings::Level;
+    use treekeeper_session::ServerFacts;
 
     use super::*;
-    use crate::zk::ServerFacts;
 
     fn line(finding: Finding) -> String {
         let fix = finding.fix.map(|fix| format!(" | {fix}")).unwrap_or_default();

@@ -4,10 +4,9 @@
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::{SharedBytes, ZnodePath};
 use treekeeper_plan::{Change, Plan};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Op, Outcome, Receipt, Restricted, Unsaved};
-
-use crate::zk::{self, Session};
 
 /// Completes a preview whose backup an ACL would deny. `refusing` is its mode if the real operation needs that backup.
 pub(super) async fn check_backup_access(session: &Session, receipt: &mut Receipt, refusing: Option<Mode>) {

@@ -8,13 +8,13 @@ use treekeeper_controller::{self as controller, WatchError};
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Problem, Tree, ZnodePath, Zxid};
 use treekeeper_plan::{DiffCache, TreeDigest};
+use treekeeper_session::{
+    self as zk, ClusterWatches, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, ZkError,
+};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Scope;
 
 use super::live::{CacheClient, CacheRequest, LiveTreeSource};
-use crate::zk::{
-    self, ClusterWatches, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, ZkError,
-};
 
 /// The options for connecting to a cluster and taking its lock.
 #[derive(Clone)]

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::{ClusterVersion, DesiredTree, Failure, FailureKind, LiveTree, Revision};
+use treekeeper_session::{self as zk, ExpectedChildren};
 use treekeeper_sources::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
@@ -26,7 +27,6 @@ use super::prefetch::Prefetch;
 use super::request_size::dropped;
 use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::solr::Solr;
-use crate::zk::{self, ExpectedChildren};
 
 /// Runs a job to completion on the session of `connection`.
 ///

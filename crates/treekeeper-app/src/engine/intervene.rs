@@ -1,11 +1,11 @@
 //! Drives an intervention: stop, resume, pause, unpin.
 
 use treekeeper_model::Failure;
+use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sync::intervention::{Answer, Command, Ending, Intervention, Request};
 use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::Connection;
-use crate::zk::{self, Session, ZkError};
 
 /// Runs an intervention on behalf of the operator `by`.
 ///

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use treekeeper_model::{DesiredTree, LiveTree, Zxid};
+use treekeeper_session::LiveCache;
 use treekeeper_sync::operation::Scope;
-
-use crate::zk::LiveCache;
 
 /// The maximum number of requests that wait for the owner of a cache.
 const WAITING_MAX: usize = 4;

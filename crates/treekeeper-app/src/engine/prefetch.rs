@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use tokio::task::JoinHandle;
 use treekeeper_model::{LiveNode, LiveTree, Tree};
+use treekeeper_session::{self as zk, ExpectedChildren, ReadMethod, Session};
 use treekeeper_sync::operation::Scope;
-
-use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
 
 /// A read in progress. Dropping it aborts it.
 pub(super) struct Prefetch {

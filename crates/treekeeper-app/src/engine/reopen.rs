@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use treekeeper_model::Failure;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_session::{self as zk, Session, SessionOptions, ZkError};
 use treekeeper_sync::operation::Depth;
 
 use super::connection::Connection;
 use super::live::LiveTreeSource;
-use crate::zk::{self, Session, SessionOptions, ZkError};
 
 /// The pause between two attempts to reopen while waiting for a dead session's lock candidates to expire.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);

@@ -3,10 +3,9 @@
 use treekeeper_model::Failure;
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::code::Code;
+use treekeeper_session::{self as zk, PROBE_OVERHEAD_BYTES, Session};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Receipt;
-
-use crate::zk::{self, PROBE_OVERHEAD_BYTES, Session};
 
 /// Smaller requests are not tested: no server with a lower limit could store treekeeper's own records.
 const TESTED_BYTES_MIN: usize = 16_384;

@@ -9,9 +9,8 @@ use std::time::Duration;
 use futures_util::stream::{self, Stream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use treekeeper_process::progress::{Amount, Progress, Work};
+use treekeeper_session::Session;
 use treekeeper_sync::operation::{Event, FETCH_OVERDUE};
-
-use crate::zk::Session;
 
 /// Buffered updates; when the buffer is full, the operation waits for its reader.
 const WAITING_MAX: usize = 256;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::acl::Identity;
 use treekeeper_model::{Subtrees, ZnodePath};
 use treekeeper_report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls};
+use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sync::operation::Scope;
 
 use super::Subtree;
-use crate::zk::{self, Session, ZkError};
 
 impl Subtree {
     /// Reads the ACLs of the subtree and of its parent.

@@ -6,9 +6,8 @@ use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Fix;
 use treekeeper_model::{LiveNode, LiveTree, Ownership, Problem, Properties, ZnodePath, decode};
 use treekeeper_secrets::Neighbors;
+use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sync::operation::{Depth, Scope};
-
-use crate::zk::{self, Session, ZkError};
 
 /// A live znode, with the cluster's state and deployment history.
 pub struct BlameInput {

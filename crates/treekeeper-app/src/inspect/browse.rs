@@ -8,13 +8,13 @@ use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
 use treekeeper_plan::text_view::NumberedLine;
 use treekeeper_report::znode::{ChildReport, LevelReport, ZnodeReport};
 use treekeeper_secrets::Neighbors;
+use treekeeper_session::{self as zk, Children, Session, ZkError};
 use treekeeper_solr::SolrCloud;
 use treekeeper_sync::operation::{Depth, Scope};
 
 use super::shown_data::Masks;
 use super::trees::TreeReader;
 use crate::solr::read_collections;
-use crate::zk::{self, Children, Session, ZkError};
 
 /// The longest JSON of a znode's properties that is shown in full.
 const PROPERTIES_BYTES_MAX: usize = 64 * 1024;

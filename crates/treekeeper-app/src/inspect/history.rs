@@ -12,11 +12,11 @@ use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths}
 use treekeeper_plan::{Change, Plan, between};
 use treekeeper_promotion::{CommitChange, FailedChange, VerdictState};
 use treekeeper_report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
+use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 
 use crate::repository::Repository;
-use crate::zk::{self, Session, ZkError};
 
 /// Returns the recorded deployments.
 ///

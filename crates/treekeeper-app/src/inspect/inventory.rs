@@ -6,6 +6,7 @@ use serde::Deserialize;
 use treekeeper_controller::store::follow_ups;
 use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_solr::{DeclaredCollection, SolrCloud};
 use treekeeper_status::ReindexReport;
 use treekeeper_status::drift::Compared;
@@ -14,7 +15,6 @@ use treekeeper_sync::operation::{Depth, KnownCommits};
 
 use super::browse;
 use crate::repository::Repository;
-use crate::zk::{self, Session};
 
 /// The collections at one moment.
 #[derive(Default)]

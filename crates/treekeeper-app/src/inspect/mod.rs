@@ -26,13 +26,12 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_report::exposure::Exposure;
 use treekeeper_secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
+use treekeeper_session::{self as zk, ReadMethod, SeenAcls, Session, SessionOptions, ZkError};
 use treekeeper_sources::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sync::operation::Scope;
 use treekeeper_treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
 };
-
-use crate::zk::{self, ReadMethod, SeenAcls, Session, SessionOptions, ZkError};
 
 /// A live subtree.
 pub struct Subtree {

@@ -4,12 +4,12 @@
 use treekeeper_model::{Problem, decode, printable};
 use treekeeper_plan::text_view::{NumberedLine, numbered_lines_among};
 use treekeeper_report::znode::{Hit, HitLine, SearchReport};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_sync::operation::Scope;
 
 use super::browse::readable_cluster;
 use super::shown_data::{Masks, ShownData};
 use super::trees::TreeReader;
-use crate::zk::{self, Session};
 
 /// The maximum number of search results, and of the lines of each.
 const HITS_MAX: usize = 200;

@@ -9,9 +9,9 @@ use treekeeper_plan::json::write_data;
 use treekeeper_plan::text_view::{NumberedLine, numbered_lines};
 use treekeeper_plan::{DisplayOptions, Secrets};
 use treekeeper_secrets::{MASK, Neighbors, SecretNames};
+use treekeeper_session::{self as zk, Session};
 
 use super::trees::TreeReader;
-use crate::zk::{self, Session};
 
 /// Everything besides the live tree that decides whether a value is secret.
 pub(super) struct Masks<'a> {

@@ -5,9 +5,8 @@ use treekeeper_controller::store::audit::in_time;
 pub use treekeeper_controller::store::audit::{action, log, record, record_or_warn, record_unless_foreign};
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
-
-use crate::runtime::Tokio;
-use crate::zk::{Session, SessionOptions};
+use treekeeper_session::runtime::Tokio;
+use treekeeper_session::{Session, SessionOptions};
 
 /// Returns the id of a new action.
 pub fn new_id() -> String {

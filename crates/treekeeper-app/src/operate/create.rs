@@ -9,13 +9,13 @@ use treekeeper_process::progress::{Amount, Progress};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::SecretNames;
+use treekeeper_session::{self as zk, Session};
 use treekeeper_solr::{self as solr, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 use treekeeper_sync::operation::Depth;
 
 use super::audit;
 use crate::inspect::inventory::Inventory;
 use crate::solr::{LiveConfigsets, Solr};
-use crate::zk::{self, Session};
 
 const NODES_POLL: Duration = Duration::from_secs(1);
 

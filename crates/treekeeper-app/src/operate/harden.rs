@@ -10,11 +10,11 @@ use treekeeper_model::{NAMED_DETAILED_MAX, Problem, ZnodePath, listed, printable
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::hardening::{Difference, HardeningReport, root_advice};
+use treekeeper_session::{self as zk, OwnZnode, Session, SessionOptions, ZkError};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::audit;
-use crate::zk::{self, OwnZnode, Session, SessionOptions, ZkError};
 
 /// Several passes are needed, because a process that read a parent's ACL just before a pass creates one more znode with
 /// the old ACL.

@@ -8,6 +8,7 @@ use treekeeper_model::cluster::{Drained, RosterEntry};
 use treekeeper_model::code::Code;
 use treekeeper_model::{PathError, Problem, Revision, check_name, printable, quoted, utc};
 use treekeeper_report::hosts::HostsReport;
+use treekeeper_session::{self as zk, Session};
 use treekeeper_sync::action::DrainBody;
 use treekeeper_sync::gate::{Expected, HostConvergence, HostRules};
 use treekeeper_sync::operation::{Depth, Timestamp};
@@ -15,7 +16,6 @@ use treekeeper_sync::operation::{Depth, Timestamp};
 use crate::config::{GateKey, HostsKeys};
 use crate::duration::duration;
 use crate::repository::Repository;
-use crate::zk::{self, Session};
 
 /// The maximum number of versions whose distance is counted. Each takes a run of git, and the hosts of a cluster
 /// usually have one or two.

@@ -14,13 +14,13 @@ use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::{Inspect, Retry};
 use treekeeper_model::{Failure, Observed, Problem, Revision, quoted};
 use treekeeper_report::Line;
+use treekeeper_session as zk;
 use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::intervention::{Command, Ending, Intervention, Refusal};
 use treekeeper_sync::operation::{Depth, KnownCommits, Timestamp};
 
 use crate::engine::{self, Connection};
 use crate::repository::Repository;
-use crate::zk;
 
 /// The shortest abbreviation of a commit id, as git has it.
 const ABBREVIATED_MIN: usize = 7;

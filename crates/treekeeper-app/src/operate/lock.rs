@@ -6,8 +6,7 @@ use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::remedy::CandidateRemedy;
 use treekeeper_model::{Problem, printable};
 use treekeeper_report::lock::{Addresses, BreakReport, LockReport, role};
-
-use crate::zk::{self, CandidateRemoval, Session, SessionOptions};
+use treekeeper_session::{self as zk, CandidateRemoval, Session, SessionOptions};
 
 /// Returns all candidates in the queues of both locks, from the point of view of a client that takes `lock`.
 /// The servers of `connection` are asked for each client's address.

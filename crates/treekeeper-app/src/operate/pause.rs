@@ -4,9 +4,8 @@ pub use treekeeper_controller::store::pauses::update;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
 use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, Problem, counted, listed, utc};
+use treekeeper_session::Session;
 use treekeeper_sync::operation::Timestamp;
-
-use crate::zk::Session;
 
 /// Adds a pause, which replaces its author's earlier pause with the same scope, and returns the message for the user.
 ///

@@ -2,9 +2,8 @@
 
 use treekeeper_model::Problem;
 use treekeeper_reconciler::election::LEADER_PATH;
+use treekeeper_session::Session;
 use treekeeper_sync::exchange::Client;
-
-use crate::zk::Session;
 
 /// Deletes the znode of the election, and returns whether it existed. The next daemon creates it again.
 ///

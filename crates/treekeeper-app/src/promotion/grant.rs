@@ -9,13 +9,13 @@ use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::{Line, Word};
 use treekeeper_secrets::masked_reason;
+use treekeeper_session::short_lived::{SESSIONS_MAX, with_short_connect_timeout};
+use treekeeper_session::{Session, SessionOptions};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::operate::{audit, ledger};
-use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
-use crate::zk::{Session, SessionOptions};
 
 /// The shortest abbreviation of a commit id that is accepted.
 pub const DIGITS_MIN: usize = 7;

@@ -14,11 +14,11 @@ use treekeeper_promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::progress::CommitProgress;
 use treekeeper_report::{Line, Word, follow_up, summary};
+use treekeeper_session::runtime::Tokio;
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::engine::Connection;
-use crate::runtime::Tokio;
 
 /// How often the cluster or the daemon is read.
 const POLL: Duration = Duration::from_millis(250);

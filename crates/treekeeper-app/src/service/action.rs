@@ -17,6 +17,7 @@ use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::{Line, interventions, summary};
 use treekeeper_secrets::masked_reason;
+use treekeeper_session::runtime::Tokio;
 use treekeeper_status::next;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{
@@ -33,7 +34,6 @@ use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
 use crate::engine::{self, Connection, Updates};
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
-use crate::runtime::Tokio;
 
 /// The longest that an action may keep a daemon waiting for the lock.
 const DAEMON_LOCK_WAIT_MAX: Duration = Duration::from_secs(3_600);

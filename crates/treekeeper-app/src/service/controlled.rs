@@ -17,6 +17,9 @@ use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{Failure, GitFailure, OnDrift, Ownership, Problem, Revision, ZnodePath, json_object};
 use treekeeper_promotion::{Comparison, Divergence, Facts, FailedChange, Member};
 use treekeeper_report::conclusion::Conclusion;
+use treekeeper_session::Session;
+use treekeeper_session::runtime::Tokio;
+use treekeeper_session::short_lived::with_short_connect_timeout;
 use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_status::observation::Records;
 use treekeeper_sync::action::ActionRequest;
@@ -33,9 +36,6 @@ use crate::inspect::trees::TreeReader;
 use crate::operate::{intervene, status};
 use crate::repository::Repository;
 use crate::repository::memory::GenerationRecord;
-use crate::runtime::Tokio;
-use crate::session::with_short_connect_timeout;
-use crate::zk::Session;
 
 impl Service for ClusterService {
     type Runtime = Tokio;

@@ -16,6 +16,8 @@ use treekeeper_promotion::{Branch, ClusterHealth, CommitRequest, Facts, Member, 
 use treekeeper_report::fleet::FleetReport;
 use treekeeper_report::fleet_plan::FleetPlan;
 use treekeeper_report::progress::CommitProgress;
+use treekeeper_session::short_lived::{SESSIONS_MAX, with_short_connect_timeout};
+use treekeeper_session::{Session, SessionOptions};
 use treekeeper_status::ClusterStatus;
 use treekeeper_status::observation::Records;
 use treekeeper_sync::operation::Timestamp;
@@ -31,10 +33,8 @@ use crate::operate::hosts::host_rules;
 use crate::promotion::grant::{check_stages, commit_named};
 use crate::promotion::unreceived::unreceived_warning;
 use crate::repository::Repository;
-use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::settings::Settings;
 use crate::settings::fleet_settings::FleetSettings;
-use crate::zk::{Session, SessionOptions};
 
 /// The maximum number of concurrent plans. Each holds a whole tree in memory.
 const PLANS_MAX: usize = 4;

@@ -30,6 +30,7 @@ use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, StageRecord};
 use treekeeper_report::summary::CHANGES_SHOWN_MAX;
+use treekeeper_session::SessionOptions;
 
 use super::actor::actor;
 use super::repository::Repository;
@@ -38,7 +39,6 @@ use crate::deploy::syncer::Syncer;
 use crate::engine::{self, Connection, ConnectionOptions};
 use crate::promotion::health_check::HealthCheck;
 use crate::worker::blocking;
-use crate::zk::SessionOptions;
 
 pub use action::{check_action, new_action_id};
 pub use answer::{Answer, Format, Output, Printed, StatusAnswer, View, WithCommits};

@@ -10,6 +10,7 @@ use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, Revision, whole_seconds};
 use treekeeper_promotion::{Facts, SyncTarget};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_status::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_status::reading::{AheadReport, ReadingWithDrift};
 use treekeeper_status::{Attempt, ClusterStatus, StatusInputs};
@@ -22,7 +23,6 @@ use crate::deploy::sync;
 use crate::engine;
 use crate::engine::Job;
 use crate::operate::status;
-use crate::zk::{self, Session};
 
 /// When a status fetches the branch.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use treekeeper_plan::saved::SavedOptions;
 use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_report::snapshot::SnapshotReport;
+use treekeeper_session::SessionOptions;
 use treekeeper_sync::operation::{Event, Mode, Timestamp};
 
 use super::ClusterService;
@@ -19,7 +20,6 @@ use crate::engine::run_against;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
 use crate::settings::Settings;
-use crate::zk::SessionOptions;
 
 impl ClusterService {
     /// Plans against a snapshot, without ZooKeeper: credentials are not read.

@@ -7,6 +7,7 @@ use treekeeper_report::Line;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::interventions::{self, HostChange};
 use treekeeper_report::reply::Reply;
+use treekeeper_session::Session;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
@@ -15,7 +16,6 @@ use treekeeper_sync::operation::Timestamp;
 use super::ActionResult;
 use crate::operate::lock::{CandidateName, break_candidate};
 use crate::operate::{hosts, pause};
-use crate::zk::Session;
 
 /// Runs an action that only changes one of treekeeper's own znodes.
 pub(super) async fn write(

@@ -4,13 +4,13 @@ use treekeeper_model::history::Kind;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_report::history::{Commits, KnownDeployment};
 use treekeeper_report::masked_plan::MaskedPlan;
+use treekeeper_session::Session;
 
 use super::answer::Answer;
 use super::{ClusterService, blocking};
 use crate::files::private_file::random_key;
 use crate::inspect::history;
 use crate::inspect::places::SourceLines;
-use crate::zk::Session;
 
 /// The most deployments whose commits the history lists, since each takes a git process.
 const RANGES_MAX: usize = 20;

@@ -14,6 +14,7 @@ use treekeeper_model::{Failure, Intent, Problem, Revision, ZnodePath};
 use treekeeper_promotion::CommitAction;
 use treekeeper_report::history::Commits;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
+use treekeeper_session::Session;
 use treekeeper_sync::action::{Overrides, SyncBody};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
@@ -30,7 +31,6 @@ use crate::inspect::places::{SourceLines, places};
 use crate::inspect::search::search;
 use crate::operate::hosts::{count_commits_behind, hosts};
 use crate::operate::{audit, lock, status};
-use crate::zk::Session;
 
 /// How long `monitor` compares the tree: Nagios gives a plugin 10 s.
 const MONITOR_MAX: Duration = Duration::from_secs(5);

@@ -11,6 +11,7 @@ use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_report::base::{BaseReport, ReviewedCommits};
 use treekeeper_report::ending::Ending;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
+use treekeeper_session::SessionOptions;
 use treekeeper_solr as solr;
 use treekeeper_status::outcome::reasons::needs_another_commit;
 use treekeeper_sync::operation::{Event, KnownCommits, Mode, Outcome, Receipt, ValidFiles};
@@ -25,7 +26,6 @@ use crate::files::first_mounts;
 use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
 use crate::settings::Settings;
-use crate::zk::SessionOptions;
 
 const OWN_BASE: &str = "the commit is its own merge base, so nothing was compared; \
                         name the change with --revision, or use --worktree for uncommitted edits";

@@ -14,16 +14,16 @@ use treekeeper_promotion::{Facts, Member};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::ActionState;
 use treekeeper_report::fleet_action::{ClusterAction, FleetActionReport};
+use treekeeper_session::Session;
+use treekeeper_session::short_lived::{SESSIONS_MAX, with_short_connect_timeout};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 
 use super::{ClusterService, fleet};
 use crate::engine;
 use crate::operate::{audit, pause};
-use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::settings::Settings;
 use crate::settings::fleet_settings::FleetSettings;
-use crate::zk::Session;
 
 /// The maximum number of concurrent rollbacks in a command. Each holds a whole tree in memory.
 const ROLLBACKS_MAX: usize = 8;

@@ -6,10 +6,10 @@ use std::io::Read;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
+use treekeeper_session::{Credentials, Kerberos, TlsFiles};
 
 use crate::config::{self, AuthKeys, KerberosKeys, TlsKeys};
 use crate::files::file_error::FileError;
-use crate::zk::{Credentials, Kerberos, TlsFiles};
 
 /// The first byte of every keytab.
 const KEYTAB_MAGIC: u8 = 5;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use treekeeper_model::{Problem, quoted};
 use treekeeper_promotion::{Member, Stage, Unavailable};
+use treekeeper_session as zk;
 
 use super::stages;
 use crate::config::{Overrides, Sources};
 use crate::engine::CommitCache;
 use crate::repository::Repository;
 use crate::settings::Settings;
-use crate::zk;
 
 /// The settings of every cluster.
 #[derive(Clone, Debug)]

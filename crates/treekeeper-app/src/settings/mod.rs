@@ -30,6 +30,7 @@ use treekeeper_model::{AllowKind, Layers, Ownership, Problem, printable};
 use treekeeper_plan::JUTE_MAXBUFFER;
 use treekeeper_promotion::Stage;
 use treekeeper_secrets::SecretNames;
+use treekeeper_session::{NewAcl, PROBE_OVERHEAD_BYTES, SessionOptions};
 use treekeeper_sources::{LayerLimits, Rules};
 use treekeeper_treefile::ParseLimits;
 
@@ -52,7 +53,6 @@ use crate::promotion::health_check::HealthCheck;
 use crate::repository::memory::GenerationRecord;
 use crate::repository::mirror_place::{default_mirror, mirror_in};
 use crate::solr::Solr;
-use crate::zk::{NewAcl, PROBE_OVERHEAD_BYTES, SessionOptions};
 
 /// All settings, read and merged.
 #[derive(Clone, Debug)]

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use treekeeper_model::Problem;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::hardening::Hardening;
+use treekeeper_session::NewAcl;
 
 use super::Settings;
 use crate::deploy::access;
-use crate::zk::NewAcl;
 
 /// The identities of each principal.
 pub type Principals = BTreeMap<String, Vec<Identity>>;

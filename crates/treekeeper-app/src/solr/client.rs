@@ -10,9 +10,8 @@ use treekeeper_controller::Runtime;
 use treekeeper_http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use treekeeper_model::Failure;
 use treekeeper_model::code::Code;
+use treekeeper_session::runtime::Tokio;
 use treekeeper_solr::{self as solr, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
-
-use crate::runtime::Tokio;
 
 /// How long polls repeat a complete answer about indexes, and an incomplete one.
 const COMPLETE_AGE_MAX: Duration = Duration::from_secs(10 * 60);

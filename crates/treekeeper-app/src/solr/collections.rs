@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 
 use futures_util::future::{join, try_join3};
 use treekeeper_model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_session::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 use treekeeper_solr::layout::CONFIG_FILE;
 use treekeeper_solr::{Reads, SolrCloud, Znodes};
 use treekeeper_sync::exchange::ReadMethod;
 use treekeeper_sync::operation::Scope;
-
-use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 
 /// Reads the live nodes and the collections below these znodes, with each collection's `state.json` and its
 /// children.

@@ -7,12 +7,12 @@ use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_process::plaintext;
 use treekeeper_process::progress::{Amount, NOTE, Progress};
 use treekeeper_secrets::{MASK, SecretNames, is_secret_place, secrets_in};
+use treekeeper_session::{self as zk, Session};
 use treekeeper_solr::{Configsets, FileSet, SolrCloud, SolrMessage};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Timestamp;
 
 use super::collections::{read_collection, read_collections};
-use crate::zk::{self, Session};
 
 /// A shorter value would also mask parts of words.
 const SECRET_BYTES_MIN: usize = 3;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use treekeeper_http::Address;
 use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_report::findings::Finding;
+use treekeeper_session::{Session, ZkError};
 use treekeeper_solr::{NodeLimit, Nodes, Probe, SolrError, SolrErrorKind, core_status};
 use treekeeper_sync::exchange::Client;
 
 use super::client::Solr;
-use crate::zk::{Session, ZkError};
 
 const SUBJECT: &str = "solr";
 const REQUEST_MAX: Duration = Duration::from_secs(15);

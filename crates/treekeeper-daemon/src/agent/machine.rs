@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use treekeeper_app::engine::intervene_on;
 use treekeeper_app::operate::audit;
-use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_convergence::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, Failed};
@@ -14,6 +13,7 @@ use treekeeper_process::progress::NOTE;
 use treekeeper_process::service_manager;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
+use treekeeper_session::{Session, ZkError};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::Timestamp;
 

@@ -28,10 +28,10 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_convergence::agent::{self, Halt, Rules};
 use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_process::progress::NOTE;
+use treekeeper_session::SessionOptions;
 
 pub use preflight::{Preview, check, check_without_writing, preview};
 pub use repair::wrong_file;

@@ -8,11 +8,11 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::settings::agent::AgentSettings;
-use treekeeper_app::zk::{Session, SessionOptions};
 use treekeeper_convergence::host_node::{read_carried, watch_hosts};
 use treekeeper_convergence::{AgentStep, Rest};
 use treekeeper_model::{ClusterVersion, DataVersion, Problem, printable, quoted};
 use treekeeper_process::program::located;
+use treekeeper_session::{Session, SessionOptions};
 
 use super::destination::{Destination, writable_directory};
 use super::exposure;

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::settings::agent_file::FileSettings;
-use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_convergence::agent::Watch;
 use treekeeper_convergence::{Convergence, Failed};
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::{DataVersion, Value};
 use treekeeper_process::progress::NOTE;
+use treekeeper_session::{Session, ZkError};
 use treekeeper_sync::exchange::{Client, Found};
 
 use super::command;

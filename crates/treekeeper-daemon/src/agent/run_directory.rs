@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::files::private_file::{replace, replace_with_mode};
-use treekeeper_app::zk::SessionKey;
 use treekeeper_convergence::monitor::Status;
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, WAITING, status_word};
 use treekeeper_model::{Problem, Value, json_value, write_json};
 use treekeeper_process::system::boot_id;
+use treekeeper_session::SessionKey;
 
 const SESSION: &str = "session";
 /// The file that holds the newest writes of `/hosts`.

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use treekeeper_app::files::private_file::replace;
 use treekeeper_app::settings::agent_file::FileSettings;
-use treekeeper_app::zk::{self, ReadMethod, Session, ZkError};
 use treekeeper_convergence::Failed;
 use treekeeper_convergence::content::{Linked, Subtree, linked, property_links};
 use treekeeper_convergence::host_node::is_asked_for;
 use treekeeper_model::cluster::{ClusterState, STATE_PATH, StateReading};
 use treekeeper_model::links::KnownZnodes;
 use treekeeper_model::{DataVersion, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+use treekeeper_session::{self as zk, ReadMethod, Session, ZkError};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Scope;
 

@@ -9,10 +9,10 @@ use treekeeper_app::repository::Repository;
 use treekeeper_app::settings;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_app::settings::serve::ServeSettings;
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_controller::access::Tokens;
 use treekeeper_model::{OnDrift, Problem};
 use treekeeper_report::hint::{Invocation, Scope};
+use treekeeper_session::SessionOptions;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::notifier::NotifierSettings;

@@ -18,9 +18,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::files::changed_files::ChangedFiles;
-use treekeeper_app::runtime::Tokio;
 use treekeeper_model::Problem;
 use treekeeper_process::service_manager;
+use treekeeper_session::runtime::Tokio;
 
 use crate::server::{self, Server};
 use crate::supervisor::Notice;

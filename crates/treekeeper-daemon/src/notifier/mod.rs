@@ -18,7 +18,6 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
-use treekeeper_app::zk::{SessionOptions, ZkError};
 use treekeeper_http::{Authorities, Client};
 use treekeeper_process::progress::NOTE;
 use treekeeper_report::activity::ActivityKind;
@@ -26,6 +25,7 @@ use treekeeper_report::hint::Invocation;
 use treekeeper_report::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
 };
+use treekeeper_session::{SessionOptions, ZkError};
 use treekeeper_status::Kind;
 use treekeeper_sync::operation::Timestamp;
 

@@ -1,7 +1,7 @@
 //! The outbox in its znode, as this replica last read or wrote it.
 
-use treekeeper_app::zk::{Session, SessionOptions, ZkError};
 use treekeeper_report::notification::{OUTBOX_PATH, Outbox};
+use treekeeper_session::{Session, SessionOptions, ZkError};
 use treekeeper_sync::exchange::{Client, Fault, ReadNode, UPDATE_TRIES_MAX, update_own};
 
 /// An outbox and the session that reads and writes it.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use treekeeper_app::zk::{Session, SessionOptions, ZkError};
 use treekeeper_reconciler::LOGOUTS_PATH;
+use treekeeper_session::{Session, SessionOptions, ZkError};
 use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::Timestamp;
 

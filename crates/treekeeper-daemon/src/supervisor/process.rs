@@ -7,7 +7,6 @@ use std::time::Instant;
 use tokio::sync::{Mutex, mpsc, watch};
 use treekeeper_app::engine::{CacheRequest, Connection};
 use treekeeper_app::service::ClusterService;
-use treekeeper_app::zk::Session;
 use treekeeper_controller::Promoter;
 use treekeeper_controller::changes::Topic;
 use treekeeper_controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
@@ -16,6 +15,7 @@ use treekeeper_reconciler::Ending;
 use treekeeper_reconciler::election::RELEASE;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_report::audit::AuditEntry;
+use treekeeper_session::Session;
 use treekeeper_status::{ClusterStatus, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 

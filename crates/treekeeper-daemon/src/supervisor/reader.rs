@@ -14,7 +14,6 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::engine::CacheClient;
 use treekeeper_app::promotion::grant::DIGITS_MIN;
 use treekeeper_app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
-use treekeeper_app::zk::Session;
 use treekeeper_controller::Source;
 use treekeeper_controller::changes::Changes;
 use treekeeper_controller::rollback::Target;
@@ -26,6 +25,7 @@ use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_report::history::Commits;
+use treekeeper_session::Session;
 
 use super::handle::Snapshot;
 use super::planner::Planner;

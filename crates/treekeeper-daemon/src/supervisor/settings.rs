@@ -8,13 +8,13 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::promotion::health_check::HealthCheck;
 use treekeeper_app::repository::Repository;
-use treekeeper_app::runtime::Tokio;
 use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates, NeededStages};
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_controller::{Membership, daemon};
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Facts, Member};
 use treekeeper_reconciler::Schedule;
+use treekeeper_session::SessionOptions;
+use treekeeper_session::runtime::Tokio;
 
 /// The connections to the clusters of a fleet, by name.
 pub type Peers = Arc<BTreeMap<String, SessionOptions>>;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use treekeeper_app::zk::{self, ReadMethod, Session};
 use treekeeper_model::acl::ALL;
 use treekeeper_model::acl_rules::{ANYONE, AclRule};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Revision};
+use treekeeper_session::{self as zk, ReadMethod, Session};
 use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
 use treekeeper_sync::operation::{Mode, Operation, SyncOptions, Timestamp};
 use treekeeper_wire::message;

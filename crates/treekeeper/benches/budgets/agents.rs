@@ -13,9 +13,9 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::{Agent, BEGUN};
 use treekeeper_secrets::SecretNames;
+use treekeeper_session::SessionOptions;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::wire::client::chroot_on;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_plan::{self as plan, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_secrets::SecretNames;
+use treekeeper_session::{self as zk, HeldLock, ReadMethod, Session, SessionOptions};
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::operation::stepper::{Answer, Request as Step, Stepper};
 use treekeeper_sync::operation::{

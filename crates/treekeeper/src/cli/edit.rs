@@ -3,11 +3,11 @@
 use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
 use treekeeper_app::engine::Job;
 use treekeeper_app::service::ClusterService;
-use treekeeper_app::session::on_writing_session;
 use treekeeper_app::settings::Settings;
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_model::{Problem, ZnodePath};
 use treekeeper_report::reply::{Messages, Reply};
+use treekeeper_session::SessionOptions;
+use treekeeper_session::short_lived::on_writing_session;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::Outcome;

@@ -19,6 +19,7 @@ use treekeeper_model::{Layers, Problem, SecretPaths, SharedBytes, ZnodePath, pri
 use treekeeper_plan::Change;
 use treekeeper_report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_report::capture::CaptureReport;
+use treekeeper_session::{self as zk, ReadMethod, Session};
 use treekeeper_sources::Rules;
 use treekeeper_status::drift::Compared;
 use treekeeper_sync::operation::Scope;
@@ -27,7 +28,6 @@ use treekeeper_treefile::Diagnostic;
 use self::acl_rules::ClosedZnodes;
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::repository::Repository;
-use crate::zk::{self, ReadMethod, Session};
 
 /// Whether the files are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

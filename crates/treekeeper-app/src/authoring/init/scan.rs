@@ -8,6 +8,7 @@ use treekeeper_model::{
     SecretPaths, Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
 use treekeeper_report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
+use treekeeper_session::{self as zk, SeenAcls, Session, SessionOptions, ZkError};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
 
@@ -15,7 +16,6 @@ use crate::authoring::export_files::check_mountable;
 use crate::engine::Updates;
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::settings::principals::Principals;
-use crate::zk::{self, SeenAcls, Session, SessionOptions, ZkError};
 
 /// How many znodes are listed at once.
 const LISTINGS_IN_FLIGHT: usize = 64;

@@ -26,8 +26,7 @@ use smart_default::SmartDefault;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{AllowKind, Bump, Mount, OnDrift, Overlay};
 use treekeeper_secrets::SecretNames;
-
-use crate::zk::SessionOptions;
+use treekeeper_session::SessionOptions;
 
 pub use access::*;
 pub use agent::*;

@@ -9,10 +9,10 @@ use treekeeper_git::{self as git, ProcessLimits, ReadLimits};
 use treekeeper_model::Layers;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;
 use treekeeper_plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
+use treekeeper_session::SessionOptions;
 use treekeeper_treefile::ParseLimits;
 
 use crate::duration::seconds;
-use crate::zk::SessionOptions;
 
 /// Top-level znodes that hold runtime state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

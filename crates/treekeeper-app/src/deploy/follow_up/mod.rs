@@ -6,13 +6,13 @@ use treekeeper_controller::Round;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, Owed};
 use treekeeper_model::skipped::SkippedReplicas;
+use treekeeper_session::Session;
 use treekeeper_solr::{self as solr, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_sync::operation::Receipt;
 
 use super::syncer::Syncer;
 use crate::engine::Updates;
 use crate::solr::LiveConfigsets;
-use crate::zk::Session;
 
 pub use commands::run_optional;
 

@@ -8,12 +8,12 @@ use treekeeper_model::cluster::{ClusterReading, OWN_PATH};
 use treekeeper_model::history::HISTORY_PATH;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_session::{self as zk, ZkError};
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{Depth, Scope};
 
 use super::Driver;
 use crate::engine::prefetch::Prefetch;
-use crate::zk::{self, ZkError};
 
 impl Driver<'_> {
     /// Reads the cluster. The last reading before the lock also gets the ACLs for our candidates.

@@ -14,6 +14,7 @@ use treekeeper_model::{
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{Plan, TreeDigest};
 use treekeeper_process::progress::Amount;
+use treekeeper_session as zk;
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
@@ -27,7 +28,6 @@ use crate::engine::approve::approve;
 use crate::engine::connection::compute_digest_in_background;
 use crate::engine::request_size::check_largest_write;
 use crate::solr::read_for_plan;
-use crate::zk;
 
 /// The description of a request.
 struct Step {

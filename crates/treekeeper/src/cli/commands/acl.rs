@@ -4,10 +4,10 @@ use clap::{Args, Subcommand};
 use treekeeper_app::actor::actor;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::operate::harden::{Hardener, failure};
-use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::Problem;
 use treekeeper_report::Line;
+use treekeeper_session::short_lived::{on_session, on_writing_session};
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

@@ -6,10 +6,10 @@ use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use treekeeper_app::settings::agent::AgentSettings;
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::{self, Agent, Preview};
 use treekeeper_model::{Problem, printable};
 use treekeeper_report::reply::Nothing;
+use treekeeper_session::SessionOptions;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::flags::LegacyAgentArgs;

@@ -8,11 +8,11 @@ use treekeeper_app::actor::actor;
 use treekeeper_app::duration;
 use treekeeper_app::inspect::inventory::{self, Inventory};
 use treekeeper_app::operate::create::{Creation, settled_cluster};
-use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_app::settings::Settings;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, counted};
 use treekeeper_report::collections::{CollectionRow, CollectionState, CollectionsReport};
+use treekeeper_session::short_lived::{on_session, on_writing_session};
 use treekeeper_solr::DeclaredCollection;
 use treekeeper_status::outcome::exit::Exit;
 

@@ -17,9 +17,7 @@ use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::inspect::acls::known_identities;
 use treekeeper_app::inspect::trees::TreeReader;
-use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
-use treekeeper_app::zk::{self, SessionOptions};
 use treekeeper_controller::znode_path::znode_path;
 use treekeeper_git::SETTINGS_FILE;
 use treekeeper_model::code::Code;
@@ -29,6 +27,8 @@ use treekeeper_model::{
 use treekeeper_report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_report::capture::secret_warning;
 use treekeeper_report::reply::Reply;
+use treekeeper_session::short_lived::on_session;
+use treekeeper_session::{self as zk, SessionOptions};
 use treekeeper_sources::{ExportedFiles, Rules};
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;

@@ -4,10 +4,10 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::{data, properties};
-use treekeeper_app::session::on_session;
 use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::{Problem, write_json};
 use treekeeper_report::reply::Reply;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

@@ -11,12 +11,12 @@ use treekeeper_adoption::{
 use treekeeper_app::authoring::clone_repository::{Access, RecordedCluster};
 use treekeeper_app::authoring::export_files::acl_sections;
 use treekeeper_app::authoring::init::{self, ClusterScan, ExistingRepository, Target};
-use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
-use treekeeper_app::zk;
 use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::{Problem, RESERVED_ROOTS, ZnodePath, counted, printable};
 use treekeeper_process::progress::Progress;
+use treekeeper_session as zk;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_solr::is_essential;
 use treekeeper_status::outcome::exit::Exit;
 

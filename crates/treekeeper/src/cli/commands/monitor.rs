@@ -4,9 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
+use treekeeper_app::duration;
 use treekeeper_app::service::{Format, Query, View};
-use treekeeper_app::session::on_session;
-use treekeeper_app::{duration, zk};
 use treekeeper_convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
 #[cfg(feature = "agent")]
 use treekeeper_daemon::agent::wrong_file;
@@ -14,6 +13,8 @@ use treekeeper_model::Problem;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_report::published::Published;
 use treekeeper_report::status::MonitorReport;
+use treekeeper_session as zk;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::{Depth, Timestamp};
 

@@ -4,9 +4,9 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::resolve;
-use treekeeper_app::session::on_session;
 use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::{Problem, printable};
+use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;

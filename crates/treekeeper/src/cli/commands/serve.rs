@@ -8,12 +8,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::config::{MetricsKey, ServeKeys};
 use treekeeper_app::operate::retire;
-use treekeeper_app::session::on_writing_session;
 use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_model::Problem;
 use treekeeper_reconciler::{Drift, Syncing};
 use treekeeper_report::reply::Nothing;
+use treekeeper_session::short_lived::on_writing_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::daemon_log::DaemonLog;

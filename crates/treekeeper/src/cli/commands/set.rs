@@ -8,9 +8,9 @@ use treekeeper_app::authoring::edit::{settable, setting};
 use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::files::text_file::read_at_most;
 use treekeeper_app::inspect::resolve;
-use treekeeper_app::session::on_session;
 use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::Problem;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::{change, replace};

@@ -5,11 +5,11 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use treekeeper_app::session::on_session;
-use treekeeper_app::zk;
 use treekeeper_convergence::roster::remember_host;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
 use treekeeper_model::{Problem, Text, Value, ZnodePath, utc};
+use treekeeper_session as zk;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use super::stage::DemoEnvironment;

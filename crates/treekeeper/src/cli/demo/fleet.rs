@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use treekeeper_app::config;
-use treekeeper_app::session::on_session;
 use treekeeper_model::Problem;
+use treekeeper_session::short_lived::on_session;
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 
 use super::stage::{DemoEnvironment, write};

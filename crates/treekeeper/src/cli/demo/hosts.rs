@@ -5,10 +5,10 @@ use std::thread::{Builder, JoinHandle};
 use tokio_util::sync::CancellationToken;
 use tracing::subscriber::{NoSubscriber, set_default};
 use treekeeper_app::settings::agent::AgentSettings;
-use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::Agent;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem};
+use treekeeper_session::SessionOptions;
 
 use crate::cli::runtime::block_on_to_the_end;
 

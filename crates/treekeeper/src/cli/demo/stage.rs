@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use treekeeper_app::config::{self, Environment, Overrides};
-use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::agent::AgentSettings;
-use treekeeper_app::zk::{self, Playground, SessionOptions};
 use treekeeper_git::GitError;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Problem, printable, shell_word};
+use treekeeper_session::short_lived::on_session;
+use treekeeper_session::{self as zk, Playground, SessionOptions};
 use treekeeper_sync::operation::Depth;
 
 use super::follower::DemoDaemon;

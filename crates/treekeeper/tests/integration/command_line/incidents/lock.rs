@@ -1,8 +1,8 @@
 //! `lock show` and `lock break`: who holds the cluster lock, and how an abandoned one is removed.
 
 use insta::assert_snapshot;
-use treekeeper_app::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
 use treekeeper_model::cluster::LockStyle;
+use treekeeper_session::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
 
 use crate::support::fixture::{Fixture, Frozen};
 use crate::support::locks::{OtherClientLock, Style};

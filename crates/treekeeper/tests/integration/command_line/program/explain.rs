@@ -1,9 +1,9 @@
 //! `explain`: what it prints, and the failures of the adapters that it must know; no server is needed.
 
 use insta::assert_snapshot;
-use treekeeper_app::zk::ZkError;
 use treekeeper_git::GitError;
 use treekeeper_report::explain::find;
+use treekeeper_session::ZkError;
 
 use crate::support::treekeeper::Treekeeper;
 

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use treekeeper_app::zk::{ExpectedChildren, ReadMethod, Session, SessionOptions, observe_more};
 use treekeeper_model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_session::{ExpectedChildren, ReadMethod, Session, SessionOptions, observe_more};
 use treekeeper_sync::operation::Scope;
 
 use crate::support::other_client::OtherClient;

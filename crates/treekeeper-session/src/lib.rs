@@ -1,8 +1,13 @@
 //! The adapter to ZooKeeper: sessions, reading trees, the lock, and transactions.
 //!
-//! This module performs requests and reports their results; `treekeeper-core` decides the next step. It never imports
-//! `git`, `engine` or `cli`. The messages of each request are defined in the core (`exchange`), and only those messages
-//! write, apart from `contenders`, `host_property` and `playground`, which writes only the demo's own znodes.
+//! This crate performs requests and reports their results; the pure crates decide the next step. It knows nothing of
+//! git or the configuration. The messages of each request are defined in `sync/exchange`, and only those messages write,
+//! apart from `contenders`, `hardening`, `host_property` and `playground`, which writes only the demo's own znodes.
+//!
+//! Start with [`Session`] and its [`SessionOptions`]. [`runtime`] gives the controller tokio's timers.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod access;
 mod acl;
@@ -34,9 +39,11 @@ mod playground;
 mod probe;
 mod read;
 mod round_trip;
+pub mod runtime;
 mod seen_acls;
 mod servers;
 mod session;
+pub mod short_lived;
 mod tree_watch;
 mod view;
 mod watch;

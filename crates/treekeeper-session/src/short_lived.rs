@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_controller::CANCEL_GRACE;
 use treekeeper_model::{Failure, Problem};
 
-use crate::zk::{Session, SessionOptions};
+use crate::{Session, SessionOptions};
 
 /// The maximum number of concurrent sessions. A server accepts 60 from one address by default.
 pub const SESSIONS_MAX: usize = 32;

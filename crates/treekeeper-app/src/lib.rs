@@ -13,10 +13,8 @@
 
 pub mod actor;
 pub mod authoring;
-pub mod config;
 pub mod deploy;
 pub mod doctor;
-pub mod duration;
 pub mod engine;
 pub mod files;
 pub mod inspect;

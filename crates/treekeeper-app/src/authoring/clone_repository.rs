@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_config::{Overrides, StandIn};
 use treekeeper_controller::store::records;
 use treekeeper_git::{self as git, CloneRemote, UserClone};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
@@ -21,7 +22,6 @@ use treekeeper_sync::operation::Depth;
 
 use super::worktree::{self, DeployedFiles};
 use crate::actor::machine;
-use crate::config::{Overrides, StandIn};
 use crate::engine;
 use crate::settings::Settings;
 

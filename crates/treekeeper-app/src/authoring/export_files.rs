@@ -6,6 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use treekeeper_adoption::{Additions, NEW_SETTINGS, mount_section};
+use treekeeper_config::file_error::FileError;
 use treekeeper_git::{SETTINGS_FILE, is_layer_file, top_of_clone};
 use treekeeper_model::code::Code;
 use treekeeper_model::{
@@ -16,7 +17,6 @@ use treekeeper_report::acl_rules::ExportedRules;
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
 use super::worktree::configured_layers;
-use crate::files::file_error::FileError;
 
 /// Writes the files into a new or empty directory. A subtree of one znode becomes one file.
 ///

@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tempfile::NamedTempFile;
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::private_file::directory_of;
 use treekeeper_git::{self as git, GitError, ReadLimits};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_report::diagnostics;
@@ -15,8 +17,6 @@ use treekeeper_report::files::{FileForm, FileReport, FormatReport};
 use treekeeper_secrets::SecretNames;
 use treekeeper_treefile::{self as treefile, Diagnostic, ParseLimits};
 
-use crate::files::file_error::FileError;
-use crate::files::private_file::directory_of;
 use crate::files::source_file::source_file;
 
 /// A file and the result of its format check.

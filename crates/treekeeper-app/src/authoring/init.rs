@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use treekeeper_adoption::{
     ATTRIBUTES, AdoptedSubtree, Destination, DirectoryContents, FormatRule, NEW_SETTINGS, Repository, System,
 };
+use treekeeper_config::file_error::FileError;
 use treekeeper_git::{
     self as git, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
 };
@@ -25,7 +26,6 @@ use treekeeper_solr::layout::CONFIG_FILE;
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
 use crate::engine;
-use crate::files::file_error::FileError;
 
 /// Returns a small subtree to start with.
 pub fn example() -> AdoptedSubtree {

@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
+use treekeeper_config::HookKeys;
+use treekeeper_config::duration::duration;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_sync::operation::Hook;
 
-use crate::config::HookKeys;
-use crate::duration::duration;
 use crate::engine;
 
 /// How long a command may take unless the configuration says otherwise.

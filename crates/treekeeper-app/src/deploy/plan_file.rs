@@ -4,6 +4,9 @@
 use std::fs::File;
 use std::path::Path;
 
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::private_file::{random_key, replace};
+use treekeeper_config::text_file::{clean_text, read_at_most, too_large};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
 use treekeeper_model::{Problem, printable, utc};
@@ -12,9 +15,6 @@ use treekeeper_sync::operation::{Receipt, Timestamp};
 use treekeeper_sync::remedies;
 
 use super::syncer::Syncer;
-use crate::files::file_error::FileError;
-use crate::files::private_file::{random_key, replace};
-use crate::files::text_file::{clean_text, read_at_most, too_large};
 
 /// A larger file is not the plan of a tree within the limits.
 const BYTES_MAX: usize = 1 << 30;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_model::acl::Acl;
 use treekeeper_model::acl_rules::AclPolicy;
@@ -25,7 +26,6 @@ use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRul
 
 use super::access::acl_policy;
 use super::hooks;
-use crate::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use crate::engine;
 use crate::operate::hosts::host_rules;
 

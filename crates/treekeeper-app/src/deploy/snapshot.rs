@@ -5,6 +5,9 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::private_file::{random_key, replace};
+use treekeeper_config::text_file::{read_at_most, too_large};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
@@ -14,9 +17,6 @@ use treekeeper_secrets::{Redaction, SecretNames};
 use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 
-use crate::files::file_error::FileError;
-use crate::files::private_file::{random_key, replace};
-use crate::files::text_file::{read_at_most, too_large};
 use crate::inspect::trees::TreeReader;
 
 /// A larger file is not the snapshot of a tree within the limits.

@@ -5,11 +5,11 @@ use std::io::Read;
 use std::iter;
 use std::path::Path;
 
+use treekeeper_config::file_error::FileError;
 use treekeeper_git::{DirectoryFiles, GitError, ReadLimits, escape};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_sources::Rules;
 
-use super::file_error::FileError;
 use crate::engine::with_file_values;
 
 /// The file name that is shown for standard input.

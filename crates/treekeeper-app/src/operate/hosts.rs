@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_config::duration::duration;
+use treekeeper_config::{GateKey, HostsKeys};
 use treekeeper_convergence::roster::{RosterUpdate, forget_host, free_role_of, leave_rollout, remember_host};
 use treekeeper_convergence::slots::free_slots_of;
 use treekeeper_model::cluster::{Drained, RosterEntry};
@@ -13,8 +15,6 @@ use treekeeper_sync::action::DrainBody;
 use treekeeper_sync::gate::{Expected, HostConvergence, HostRules};
 use treekeeper_sync::operation::{Depth, Timestamp};
 
-use crate::config::{GateKey, HostsKeys};
-use crate::duration::duration;
 use crate::repository::Repository;
 
 /// The maximum number of versions whose distance is counted. Each takes a run of git, and the hosts of a cluster

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use hyper::Method;
 use tokio::sync::Mutex;
+use treekeeper_config::Config;
+use treekeeper_config::duration::duration;
 use treekeeper_controller::Written;
 use treekeeper_http::{Address, Authorities, Call, Client};
 use treekeeper_model::{Problem, Revision, quoted};
@@ -15,9 +17,7 @@ use treekeeper_promotion::{Stage, WatchRules};
 use treekeeper_report::findings::Finding;
 use treekeeper_secrets::SecretNames;
 
-use crate::config::Config;
 use crate::deploy::hooks::HookEnvironment;
-use crate::duration::duration;
 use crate::solr::Solr;
 
 /// Each check is followed by a write to ZooKeeper.

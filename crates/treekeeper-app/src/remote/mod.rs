@@ -13,6 +13,7 @@ use hyper::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use treekeeper_config::read_text;
 use treekeeper_controller::access::{ROLE_HEADER, is_fleet_name};
 use treekeeper_http::{Address, Authorities, Call, Client, HttpError, with_query};
 use treekeeper_model::code::Code;
@@ -21,8 +22,6 @@ use treekeeper_model::{Failure, Problem, phrase, printable, quoted};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_sync::action::{ActionRequest, Role};
-
-use super::config::read_text;
 
 /// The timeout of one request. A daemon responds within 5 s.
 const PATIENCE: Duration = Duration::from_secs(15);

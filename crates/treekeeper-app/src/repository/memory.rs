@@ -10,12 +10,11 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use treekeeper_config::private_file::replace;
 use treekeeper_controller::LastState;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::SeenGenerations;
-
-use crate::files::private_file::replace;
 
 /// How many records of restores are remembered; a backup is rarely older than that many restores.
 const ANSWERS_MAX: usize = 16;

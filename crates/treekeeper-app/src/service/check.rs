@@ -5,10 +5,10 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_config::{self as config, Overrides};
 use treekeeper_model::{Problem, printable, quoted};
 use treekeeper_process::program::located;
 
-use crate::config::{self, Overrides};
 use crate::service::ClusterService;
 use crate::settings::Settings;
 use crate::settings::fleet_settings::FleetSettings;

@@ -1,5 +1,6 @@
 //! Answers the queries about past deployments and commits.
 
+use treekeeper_config::private_file::random_key;
 use treekeeper_model::history::Kind;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_report::history::{Commits, KnownDeployment};
@@ -8,7 +9,6 @@ use treekeeper_session::Session;
 
 use super::answer::Answer;
 use super::{ClusterService, blocking};
-use crate::files::private_file::random_key;
 use crate::inspect::history;
 use crate::inspect::places::SourceLines;
 

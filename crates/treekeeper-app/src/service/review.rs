@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_config::private_file::random_key;
 use treekeeper_controller::admission::{SyncRequest, sync_request};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
@@ -23,7 +24,6 @@ use crate::actor::actor;
 use crate::deploy::sync;
 use crate::engine::{RepositorySource, edited_schemas, run_against};
 use crate::files::first_mounts;
-use crate::files::private_file::random_key;
 use crate::inspect::places::SourceLines;
 use crate::settings::Settings;
 

@@ -12,11 +12,11 @@ use treekeeper_secrets::SecretNames;
 use super::agent_file::FileSettings;
 use super::zkdeployment;
 use crate::actor::machine;
-pub use crate::config::OnFailure;
+pub use treekeeper_config::OnFailure;
+use treekeeper_config::duration::duration;
+use treekeeper_config::{AgentKeys, CountKey};
 use treekeeper_model::Problem;
 
-use crate::config::{AgentKeys, CountKey};
-use crate::duration::duration;
 use crate::operate::hosts::check_host;
 
 /// The settings of an agent.

@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::text_file::{read_settings, utf8};
+use treekeeper_config::{FileKeys, FormatKey};
 use treekeeper_convergence::Failed;
 use treekeeper_convergence::rendering::{Format, Template};
 use treekeeper_model::{Problem, ZnodePath, printable, quoted};
-
-use crate::config::{FileKeys, FormatKey};
-use crate::files::file_error::FileError;
-use crate::files::text_file::{read_settings, utf8};
 
 /// The settings of one `[[agent.file]]` section.
 #[derive(Clone, Debug, PartialEq, Eq)]

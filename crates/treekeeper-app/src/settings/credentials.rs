@@ -4,12 +4,11 @@ use std::fs::File;
 use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::{self as config, AuthKeys, KerberosKeys, TlsKeys};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_session::{Credentials, Kerberos, TlsFiles};
-
-use crate::config::{self, AuthKeys, KerberosKeys, TlsKeys};
-use crate::files::file_error::FileError;
 
 /// The first byte of every keytab.
 const KEYTAB_MAGIC: u8 = 5;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_config::{Overrides, Sources};
 use treekeeper_model::{Problem, quoted};
 use treekeeper_promotion::{Member, Stage, Unavailable};
 use treekeeper_session as zk;
 
 use super::stages;
-use crate::config::{Overrides, Sources};
 use crate::engine::CommitCache;
 use crate::repository::Repository;
 use crate::settings::Settings;

@@ -21,6 +21,11 @@ pub(super) mod zkdeployment;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use treekeeper_config::duration::duration;
+use treekeeper_config::{
+    ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys, Sources,
+    StandIn,
+};
 use treekeeper_git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
@@ -39,11 +44,6 @@ use self::credentials::{credentials, tls_files};
 use self::notify::Recipient;
 use self::oidc::OidcSettings;
 use self::serve::ServeSettings;
-use super::config::{
-    ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys, Sources,
-    StandIn,
-};
-use super::duration::duration;
 use super::repository::Repository;
 use crate::deploy::policy::{self, SyncPolicy};
 use crate::deploy::syncer::Syncer;

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strum::VariantArray;
+use treekeeper_config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
 use treekeeper_http::Address;
 use treekeeper_model::Problem;
 use treekeeper_report::notification::{Event, Sink, Subscription};
 
-use crate::config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
 use crate::repository::Repository;
 
 /// The shortest secret that signs requests: a shorter one can be guessed.
@@ -240,10 +240,10 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_config::Config;
     use treekeeper_git::{GitOptions, ReadLimits};
 
     use super::*;
-    use crate::config::Config;
 
     /// Returns the names of all recipients, or the error; `FILE` is a file with this secret.
     fn names(text: &str, secret: &str) -> String {

@@ -1,11 +1,10 @@
 //! The settings of single sign-on.
 
+use treekeeper_config::{OidcKeys, OidcRuleKeys};
 use treekeeper_controller::access::claims::Rule;
 use treekeeper_controller::access::is_fleet_name;
 use treekeeper_http::Address;
 use treekeeper_model::{Problem, printable};
-
-use crate::config::{OidcKeys, OidcRuleKeys};
 
 const SESSION_SECRET_BYTES_MIN: usize = 32;
 

@@ -1,9 +1,8 @@
 //! Lists the safeguards of a machine configuration, which a cluster records.
 
+use treekeeper_config::{AclKey, AclKeys, AclWord, Config, GateKey, HookKeys, HostsKeys};
 use treekeeper_model::acl_rules::AclMode;
 use treekeeper_model::safeguards::Safeguard;
-
-use crate::config::{AclKey, AclKeys, AclWord, Config, GateKey, HookKeys, HostsKeys};
 
 /// Returns the safeguards of a configuration, in their order. The policy adds that of the drift mode.
 pub(super) fn of(config: &Config) -> Vec<Safeguard> {

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use treekeeper_config::duration::duration;
+use treekeeper_config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
 use treekeeper_controller::access::Tokens;
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::Remedy;
 use treekeeper_reconciler::Schedule;
 
 use super::tokens;
-use crate::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
-use crate::duration::duration;
 
 /// The shortest poll interval. Faster polling would load the remote and gain nothing over a webhook.
 const POLL_MIN: Duration = Duration::from_secs(1);

@@ -3,11 +3,11 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::HeaderValue;
+use treekeeper_config::duration::duration;
+use treekeeper_config::{self as config, Config, SolrKeys, UrlKey};
 use treekeeper_http::{Address, Authorities, Identity};
 use treekeeper_model::Problem;
 
-use crate::config::{self, Config, SolrKeys, UrlKey};
-use crate::duration::duration;
 use crate::solr::{Solr, SolrLogin};
 
 /// Returns the configured Solr, with the secrets that it needs, which are read here.

@@ -5,12 +5,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
+use treekeeper_config::{FreezeKeys, StageKeys, WindowKeys, duration};
 use treekeeper_controller::access::is_fleet_name;
 use treekeeper_model::{Problem, printable, quoted};
 use treekeeper_promotion::{Calendar, Freeze, Stage, Window};
-
-use crate::config::{FreezeKeys, StageKeys, WindowKeys};
-use crate::duration;
 
 /// The time beyond its soak for which a stage keeps a commit by default.
 pub(crate) const GRACE: Duration = Duration::from_secs(15 * 60);

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
+use treekeeper_config::private_file::random_bytes;
+use treekeeper_config::read_text;
 use treekeeper_controller::access::{NewToken, TokenHolder, Tokens};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
-
-use crate::config::read_text;
-use crate::files::private_file::random_bytes;
 
 /// Reads the tokens of a file.
 ///

@@ -4,11 +4,10 @@
 
 use std::path::Path;
 
+use treekeeper_config::AgentKeys;
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::text_file::read_clean;
 use treekeeper_model::{Problem, printable};
-
-use crate::config::AgentKeys;
-use crate::files::file_error::FileError;
-use crate::files::text_file::read_clean;
 
 const SECTION: &str = "zkdeployment";
 /// The prefix of a value that is stored in a separate file.

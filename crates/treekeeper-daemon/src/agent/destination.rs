@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
 use tempfile::NamedTempFile;
-use treekeeper_app::files::private_file::directory_of;
+use treekeeper_config::private_file::directory_of;
 use treekeeper_process::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.

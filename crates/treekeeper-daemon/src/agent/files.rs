@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_app::files::private_file::replace;
 use treekeeper_app::settings::agent_file::FileSettings;
+use treekeeper_config::private_file::replace;
 use treekeeper_convergence::Failed;
 use treekeeper_convergence::content::Subtree;
 use treekeeper_convergence::rendering::render;

@@ -9,7 +9,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_app::files::private_file::replace_with_mode;
+use treekeeper_config::private_file::replace_with_mode;
 use treekeeper_process::system::punch_hole;
 use treekeeper_secrets::SecretNames;
 

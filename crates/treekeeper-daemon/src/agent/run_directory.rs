@@ -9,8 +9,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use treekeeper_app::files::file_error::FileError;
-use treekeeper_app::files::private_file::{replace, replace_with_mode};
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::private_file::{replace, replace_with_mode};
 use treekeeper_convergence::monitor::Status;
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, WAITING, status_word};

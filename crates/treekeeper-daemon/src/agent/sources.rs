@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use treekeeper_app::files::private_file::replace;
 use treekeeper_app::settings::agent_file::FileSettings;
+use treekeeper_config::private_file::replace;
 use treekeeper_convergence::Failed;
 use treekeeper_convergence::content::{Linked, Subtree, linked, property_links};
 use treekeeper_convergence::host_node::is_asked_for;

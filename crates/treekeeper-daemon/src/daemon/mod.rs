@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::files::changed_files::ChangedFiles;
+use treekeeper_config::changed_files::ChangedFiles;
 use treekeeper_model::Problem;
 use treekeeper_process::service_manager;
 use treekeeper_session::runtime::Tokio;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
-use treekeeper_app::files::changed_files::ChangedFiles;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::notify::Recipient;
 use treekeeper_app::settings::principals::Principals;
+use treekeeper_config::changed_files::ChangedFiles;
 use treekeeper_model::Problem;
 use treekeeper_process::{service_manager, system};
 use treekeeper_report::activity::ActivityKind;

@@ -1,7 +1,7 @@
 //! The configuration's documentation, generated from the table of keys: an example file, and treekeeper.toml(5).
 
 use clap_mangen::roff::{Roff, bold, italic, roman};
-use treekeeper_app::config::{KeyEntry, sections};
+use treekeeper_config::{KeyEntry, sections};
 
 use super::fold;
 

@@ -8,9 +8,9 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use treekeeper_app::duration;
 use treekeeper_app::service::ClusterService;
 use treekeeper_app::settings::Settings;
+use treekeeper_config::duration;
 use treekeeper_model::{OnDrift, Problem};
 
 /// `--on-drift`, which every command that plans a commit takes.

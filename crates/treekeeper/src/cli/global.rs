@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
-use treekeeper_app::config::Overrides;
 use treekeeper_app::service::{ClusterService, Format, View};
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
+use treekeeper_config::Overrides;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Layers, Overlay, Problem};
 use treekeeper_report::hint::{Invocation, Scope};

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use treekeeper_app::authoring::clone_repository::{self, Access, CloneRepository, Decision, RecordedCluster};
 use treekeeper_app::authoring::worktree;
-use treekeeper_app::config::{Overrides, StandIn};
 use treekeeper_app::settings::Settings;
+use treekeeper_config::{Overrides, StandIn};
 use treekeeper_git::top_of_clone;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Problem, phrase};

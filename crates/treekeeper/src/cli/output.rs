@@ -4,8 +4,8 @@ use std::io::IsTerminal;
 
 use clap::ValueEnum;
 use serde_json::Value;
-use treekeeper_app::files::private_file::random_key;
 use treekeeper_app::service::{ActionResult, Answer, Detail, Format, Output, Printed, Query, View};
+use treekeeper_config::private_file::random_key;
 use treekeeper_model::{Problem, printable};
 use treekeeper_plan::Style;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};

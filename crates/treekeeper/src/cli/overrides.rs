@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use clap::builder::{StringValueParser, TypedValueParser, ValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 use strum::VariantArray;
-use treekeeper_app::duration;
+use treekeeper_config::duration;
 use treekeeper_sync::action::{Deployer, Override, OverrideKind, Overrides};
 
 use super::flags::choice;

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_app::config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
 use treekeeper_app::service::{Query, View};
+use treekeeper_config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_http::Authorities;
 use treekeeper_model::{Problem, phrase, printable};
 use treekeeper_report::Line;

@@ -7,7 +7,7 @@ use std::fs;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::Value;
-use treekeeper_app::config;
+use treekeeper_config as config;
 use treekeeper_controller::access::NewToken;
 use treekeeper_plan::json::Changes;
 use treekeeper_report::notification::Notification;

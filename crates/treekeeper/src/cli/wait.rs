@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_app::duration;
 use treekeeper_app::promotion::wait::Wait;
 use treekeeper_app::service::{ActionResult, ClusterService, check_action};
+use treekeeper_config::duration;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_report::Line;
 use treekeeper_report::audit::AuditEntry;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::config::Overrides;
 use treekeeper_app::settings::Settings as Configuration;
+use treekeeper_config::Overrides;
 use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::pauses::Hold;

@@ -1,8 +1,8 @@
 //! A syncer in the test's own process, for what no command shows.
 
-use treekeeper_app::config::Overrides;
 use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::settings::Settings;
+use treekeeper_config::Overrides;
 
 use crate::support::fixture::Fixture;
 

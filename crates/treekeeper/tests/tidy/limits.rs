@@ -19,7 +19,7 @@ fn table_of_limits_matches_the_code() {
 
 #[test]
 fn wrong_limit_is_detected() {
-    let row = |amount| format!("| a | b | {amount} <!-- app/config/clusters.rs CLUSTERS_MAX / 2 --> | |");
+    let row = |amount| format!("| a | b | {amount} <!-- config/clusters.rs CLUSTERS_MAX / 2 --> | |");
     assert_eq!(is_true(&row("250")), Some(true));
     assert_eq!(is_true(&row("250 KiB")), Some(false));
     assert_eq!(is_true("| a | b | 250 | |"), None);

@@ -8,10 +8,9 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use treekeeper_config::file_error::FileError;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, SharedBytes, printable};
-
-use crate::files::file_error::FileError;
 
 type Edited = BTreeMap<String, Option<SharedBytes>>;
 

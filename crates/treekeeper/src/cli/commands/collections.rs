@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use treekeeper_app::actor::actor;
-use treekeeper_app::duration;
 use treekeeper_app::inspect::inventory::{self, Inventory};
 use treekeeper_app::operate::create::{Creation, settled_cluster};
 use treekeeper_app::settings::Settings;
+use treekeeper_config::duration;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, counted};
 use treekeeper_report::collections::{CollectionRow, CollectionState, CollectionsReport};

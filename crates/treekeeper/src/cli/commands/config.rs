@@ -6,9 +6,9 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use toml::Value;
-use treekeeper_app::config::{self, ConfigReport, Origin, ValueReport};
 use treekeeper_app::service::check;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
+use treekeeper_config::{self as config, ConfigReport, Origin, ValueReport};
 use treekeeper_model::{Problem, printable};
 use treekeeper_status::outcome::exit::Exit;
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::duration;
 use treekeeper_app::promotion::wait::for_stage;
 use treekeeper_app::remote::parsed;
 use treekeeper_app::service::fleet;
+use treekeeper_config::duration;
 use treekeeper_model::{Problem, Revision, listed, printable, quoted};
 use treekeeper_report::fleet::FleetReport;
 use treekeeper_status::outcome::exit::Exit;

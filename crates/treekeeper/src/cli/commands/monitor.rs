@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_app::duration;
 use treekeeper_app::service::{Format, Query, View};
+use treekeeper_config::duration;
 use treekeeper_convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
 #[cfg(feature = "agent")]
 use treekeeper_daemon::agent::wrong_file;

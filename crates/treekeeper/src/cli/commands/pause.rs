@@ -1,7 +1,7 @@
 //! `pause`: suspends host deploys, or automatic syncs or self-healing until a given time.
 
 use clap::Args;
-use treekeeper_app::duration::until;
+use treekeeper_config::duration::until;
 use treekeeper_controller::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Problem, utc};

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use treekeeper_app::authoring::edit::{settable, setting};
-use treekeeper_app::files::file_error::FileError;
-use treekeeper_app::files::text_file::read_at_most;
 use treekeeper_app::inspect::resolve;
+use treekeeper_config::file_error::FileError;
+use treekeeper_config::text_file::read_at_most;
 use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::Problem;
 use treekeeper_session::short_lived::on_session;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use treekeeper_app::config;
+use treekeeper_config as config;
 use treekeeper_model::Problem;
 use treekeeper_session::short_lived::on_session;
 use treekeeper_sync::exchange::{Client, Kind, Mode};

@@ -9,9 +9,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use treekeeper_app::config::{self, Environment, Overrides};
 use treekeeper_app::settings::Settings;
 use treekeeper_app::settings::agent::AgentSettings;
+use treekeeper_config::{self as config, Environment, Overrides};
 use treekeeper_git::GitError;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Problem, printable, shell_word};

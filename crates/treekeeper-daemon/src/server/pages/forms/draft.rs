@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use treekeeper_app::duration::until;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_commit_id, commit_named, idle_promotion, ruling, stage_named,
 };
+use treekeeper_config::duration::until;
 use treekeeper_model::{NAMED_MAX, Problem, listed};
 use treekeeper_promotion::{CommitRequest, Facts};
 use treekeeper_sync::action::{Action, ActionRequest, Role};

@@ -65,7 +65,7 @@ pub fn utf8(bytes: Vec<u8>) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::{SecretPlace, read_text};
+    use crate::{SecretPlace, read_text};
 
     #[test]
     fn byte_order_mark_is_stripped_and_line_endings_are_normalized() {

@@ -11,8 +11,8 @@ use super::keys::{Config, SecretPlace};
 use super::overrides::{Environment, Overrides};
 use super::secret_mode::{warn_of_readers, warn_once};
 use super::{Layer, Source, environment, fault};
-use crate::files::file_error::FileError;
-use crate::files::text_file::read_clean;
+use crate::file_error::FileError;
+use crate::text_file::read_clean;
 
 /// The hint for an invalid `tls` in `[auth]`.
 const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities; `tls = { ca = \"FILE\" }` \

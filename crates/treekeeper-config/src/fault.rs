@@ -112,7 +112,7 @@ fn given(found: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use crate::Config;
 
     #[test]
     fn parse_errors_do_not_mention_rust_types() {

@@ -1,17 +1,28 @@
-//! The configuration: the keys of `treekeeper.toml`, their defaults, and where each value comes from.
+//! The machine configuration: the keys of `treekeeper.toml`, their defaults, and where each value comes from.
 //!
-//! Unknown keys are errors. The file never holds secrets: it names a file or an environment variable that
-//! does. The working directory is never searched.
+//! Unknown keys are errors. The file never holds secrets: it names a file or an environment variable that does. The
+//! working directory is never searched. This crate knows no use case: `app/settings` checks each value when it is used.
+//!
+//! Start with [`Config`], whose keys are in `keys`. [`text_file`] and [`private_file`] read and write the files of this
+//! machine.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod catalogue;
+pub mod changed_files;
 mod clusters;
+pub mod duration;
 mod environment;
 mod fault;
+pub mod file_error;
 mod files;
 mod keys;
 mod origins;
 mod overrides;
+pub mod private_file;
 mod secret_mode;
+pub mod text_file;
 
 use std::path::PathBuf;
 

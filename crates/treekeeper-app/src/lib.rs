@@ -1,12 +1,11 @@
-//! The lower part of treekeeper's shell: adapters to git and ZooKeeper, the engine that drives an operation, and the use
-//! cases.
+//! The use cases, and the service through which every front end reaches a cluster.
 //!
-//! Decisions are made in `treekeeper-core`; here is input and output. The interface may change with every release.
+//! A use case takes and returns plain values, and knows no front end: it does not print, exit, parse arguments or create
+//! a runtime. Calls to ZooKeeper are `async`, and calls that only run git block.
 //!
-//! Start with [`service`], through which every front end reaches a cluster. It combines use cases such as [`deploy`]
-//! and [`operate`], and [`engine`] performs the core's requests with [`git`] and [`zk`]. A use case takes and returns
-//! plain values: it does not print, exit, parse arguments or create a runtime. Calls to ZooKeeper are `async`, and
-//! calls that only run git block.
+//! Start with [`service::ClusterService`], which combines use cases such as [`deploy`], [`operate`] and [`inspect`].
+//! [`settings`] checks the configuration, [`authoring`] has the commands that write files, and [`remote`] is the client
+//! behind `--server`.
 
 // Only the command line prints.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
@@ -15,7 +14,6 @@ pub mod actor;
 pub mod authoring;
 pub mod deploy;
 pub mod doctor;
-pub mod engine;
 pub mod files;
 pub mod inspect;
 pub mod operate;
@@ -24,5 +22,4 @@ pub mod remote;
 pub mod repository;
 pub mod service;
 pub mod settings;
-pub mod solr;
 mod worker;

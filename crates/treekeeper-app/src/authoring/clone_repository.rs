@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use tokio_util::sync::CancellationToken;
 use treekeeper_config::{Overrides, StandIn};
 use treekeeper_controller::store::records;
+use treekeeper_engine as engine;
 use treekeeper_git::{self as git, CloneRemote, UserClone};
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::code::Code;
@@ -22,7 +23,6 @@ use treekeeper_sync::operation::Depth;
 
 use super::worktree::{self, DeployedFiles};
 use crate::actor::machine;
-use crate::engine;
 use crate::settings::Settings;
 
 /// The name of the commit that is checked out.

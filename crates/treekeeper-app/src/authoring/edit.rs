@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_controller::znode_path::znode_path;
+use treekeeper_engine::Job;
 use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
@@ -19,7 +20,6 @@ use treekeeper_sync::operation::{Edit, EditOptions, Operation};
 use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, expression};
 
 use crate::deploy::syncer::Syncer;
-use crate::engine::Job;
 use crate::inspect::{link_problem, resolve};
 
 /// Returns the path to import to.

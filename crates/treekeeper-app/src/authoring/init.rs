@@ -15,6 +15,7 @@ use treekeeper_adoption::{
     ATTRIBUTES, AdoptedSubtree, Destination, DirectoryContents, FormatRule, NEW_SETTINGS, Repository, System,
 };
 use treekeeper_config::file_error::FileError;
+use treekeeper_engine as engine;
 use treekeeper_git::{
     self as git, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
 };
@@ -25,7 +26,6 @@ use treekeeper_solr::layout::CONFIG_FILE;
 
 use super::new_files::NewFiles;
 use super::repository_file::RepositoryFile;
-use crate::engine;
 
 /// Returns a small subtree to start with.
 pub fn example() -> AdoptedSubtree {

@@ -11,10 +11,9 @@ use toml::de::{DeTable, DeValue};
 use treekeeper_adoption::Additions;
 use treekeeper_config::file_error::FileError;
 use treekeeper_config::private_file::replace_with_mode;
+use treekeeper_engine::{self as engine, RepositorySettings, SettingsFault};
 use treekeeper_git::SETTINGS_FILE;
 use treekeeper_model::{Problem, SourceFile, printable, text_file};
-
-use crate::engine::{self, RepositorySettings, SettingsFault};
 
 /// The permissions of a new file: others work on the repository too, and it holds no secrets.
 const MODE: u32 = 0o644;

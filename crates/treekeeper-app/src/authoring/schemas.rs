@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use treekeeper_engine as engine;
 use treekeeper_git::{self as git, AsCommitted, Committed, DirectoryFiles, ReadLimits};
 use treekeeper_model::SourceFile;
 use treekeeper_sources::validation::{Checks, Rule};
 use treekeeper_treefile::Diagnostic;
-
-use crate::engine;
 
 /// Compiles rules, each with the directory of its settings file.
 ///

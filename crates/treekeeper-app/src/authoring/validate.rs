@@ -5,6 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_config::file_error::FileError;
+use treekeeper_engine::{self as engine, Decrypters, MountedTree, SettingsFault};
 use treekeeper_git::{
     self as git, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE,
 };
@@ -21,7 +22,6 @@ use treekeeper_sources::{
 use treekeeper_treefile::{self as treefile, Diagnostic, Label, directory_of};
 
 use super::schemas;
-use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
 use crate::files::first_mounts;
 
 /// Tree files, each named by the path that the user knows it by.

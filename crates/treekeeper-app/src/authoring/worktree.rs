@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_config::file_error::FileError;
+use treekeeper_engine as engine;
 use treekeeper_git::{self as git, SETTINGS_FILE, Snapshot};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_treefile::named_files;
 
-use crate::engine;
 use crate::files::first_mounts;
 use crate::settings::Settings;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use treekeeper_config::duration::duration;
 use treekeeper_config::{AclKeys, Config, DecryptKeys, HardeningKeys, IdentityKey, PrincipalKey};
+use treekeeper_engine::{Decrypter, Decrypters};
 use treekeeper_model::acl::{Acl, Identity, READ};
 use treekeeper_model::acl_rules::{ANYONE, AclPolicy, SELF};
 use treekeeper_model::hardening::Hardening;
@@ -12,8 +13,6 @@ use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_model::{Problem, printable, quoted};
 use treekeeper_session::NewAcl;
 use treekeeper_sources::Destination;
-
-use crate::engine::{Decrypter, Decrypters};
 
 /// How long a program may take for one file, unless its section says otherwise: enough for a round trip to a KMS.
 const DECRYPT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use treekeeper_config::HookKeys;
 use treekeeper_config::duration::duration;
+use treekeeper_engine as engine;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_sync::operation::Hook;
-
-use crate::engine;
 
 /// How long a command may take unless the configuration says otherwise.
 const TIMEOUT: Duration = Duration::from_secs(60);

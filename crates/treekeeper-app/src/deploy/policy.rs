@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use treekeeper_config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use treekeeper_controller::admission::{Clearance, SyncRequest};
+use treekeeper_engine as engine;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::acl_rules::AclPolicy;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;
@@ -26,7 +27,6 @@ use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRul
 
 use super::access::acl_policy;
 use super::hooks;
-use crate::engine;
 use crate::operate::hosts::host_rules;
 
 /// The rules for every sync and edit of this process.

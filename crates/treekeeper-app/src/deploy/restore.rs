@@ -1,5 +1,6 @@
 //! Restores the znodes of a backup, as an edit under the lock.
 
+use treekeeper_engine::Job;
 use treekeeper_model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Ownership, Problem, ZnodePath, phrase, printable};
@@ -7,7 +8,6 @@ use treekeeper_session::{self as zk, BackupFault, Session};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
-use crate::engine::Job;
 
 /// Whether a restore writes the znodes or only plans that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_controller::admission::{Clearance, SyncRequest};
+use treekeeper_engine::Job;
 use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_plan::DriftFingerprint;
 use treekeeper_plan::saved::SavedPlan;
@@ -14,7 +15,6 @@ use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{CommitChoice, Mode, Operation, SyncOptions};
 
 use super::syncer::Syncer;
-use crate::engine::Job;
 use crate::repository::Repository;
 use crate::repository::memory::GenerationRecord;
 

@@ -1,5 +1,7 @@
 //! The syncer bundles the connection options, the policy and the actor of a cluster's operations.
 
+use treekeeper_engine::solr::Solr;
+use treekeeper_engine::{ConnectionOptions, Job, RepositorySource};
 use treekeeper_model::safeguards::Safeguards;
 use treekeeper_promotion::OnFailure;
 use treekeeper_session::SessionOptions;
@@ -7,9 +9,7 @@ use treekeeper_sync::operation::{Context, Hook, Operation, Receipt};
 
 use super::hooks::HookEnvironment;
 use super::policy::SyncPolicy;
-use crate::engine::{ConnectionOptions, Job, RepositorySource};
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
-use crate::solr::Solr;
 
 /// The settings that all operations on a cluster share.
 #[derive(Clone)]

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_controller::admission::ServiceRules;
 use treekeeper_controller::store::status;
+use treekeeper_engine::solr::{self, Solr};
 use treekeeper_git as git;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
@@ -29,7 +30,6 @@ use treekeeper_sync::remedies::{Command, sentence, sentences};
 use self::verdict::Product;
 use super::repository::Repository;
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
-use crate::solr::{self, Solr};
 
 /// Timeout of one ZooKeeper request.
 const REQUEST_MAX: Duration = Duration::from_secs(5);

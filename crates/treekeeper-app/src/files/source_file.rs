@@ -6,11 +6,10 @@ use std::iter;
 use std::path::Path;
 
 use treekeeper_config::file_error::FileError;
+use treekeeper_engine::with_file_values;
 use treekeeper_git::{DirectoryFiles, GitError, ReadLimits, escape};
 use treekeeper_model::{Problem, SourceFile};
 use treekeeper_sources::Rules;
-
-use crate::engine::with_file_values;
 
 /// The file name that is shown for standard input.
 const STANDARD_INPUT: &str = "<stdin>";

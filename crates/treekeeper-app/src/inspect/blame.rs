@@ -21,13 +21,13 @@ use treekeeper_sync::operation::{KnownCommits, Timestamp};
 use treekeeper_treefile::{self as treefile, FileTree};
 
 pub use super::blame_input::BlameInput;
+use treekeeper_engine::{RepositorySettings, RepositorySource};
 use treekeeper_git::{BlamedCommit, escape};
 use treekeeper_model::Problem;
 use treekeeper_session::ZkError;
 
 use super::value_history::{self, Definition, Definitions};
 use super::znode_comparison::{ZnodeComparison, is_sealed};
-use crate::engine::{RepositorySettings, RepositorySource};
 
 /// The most properties of a znode whose last change is looked up.
 const PROPERTIES_MAX: usize = 1_000;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_engine::solr::read_collections;
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, Ownership, Problem, ZnodePath};
@@ -14,7 +15,6 @@ use treekeeper_sync::operation::{Depth, Scope};
 
 use super::shown_data::Masks;
 use super::trees::TreeReader;
-use crate::solr::read_collections;
 
 /// The longest JSON of a znode's properties that is shown in full.
 const PROPERTIES_BYTES_MAX: usize = 64 * 1024;

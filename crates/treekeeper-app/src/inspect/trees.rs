@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use treekeeper_controller::Written;
+use treekeeper_engine::{self as engine, ChangedFile, ClusterFiles};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{DesiredTree, Ownership, Problem, Revision, ZnodePath};
 use treekeeper_plan::TreeDigest;
@@ -15,7 +16,6 @@ use treekeeper_sources::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;
 
-use crate::engine::{self, ChangedFile, ClusterFiles};
 use crate::repository::Repository;
 use crate::worker::blocking;
 

@@ -6,10 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_engine::RepositorySource;
 use treekeeper_git::BlamedCommit;
 use treekeeper_model::{Problem, Revision, SourceFile};
-
-use crate::engine::RepositorySource;
 
 /// The most versions of a file that one search reads. Beyond that, a value gets the last change of its line.
 const VERSIONS_MAX: usize = 100;

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use treekeeper_engine::solr::{LiveConfigsets, Solr};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
 use treekeeper_process::progress::{Amount, Progress};
@@ -15,7 +16,6 @@ use treekeeper_sync::operation::Depth;
 
 use super::audit;
 use crate::inspect::inventory::Inventory;
-use crate::solr::{LiveConfigsets, Solr};
 
 const NODES_POLL: Duration = Duration::from_secs(1);
 

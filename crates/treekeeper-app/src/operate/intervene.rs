@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::store::status;
 use treekeeper_controller::{CANCEL_GRACE, ClusterClient};
+use treekeeper_engine::{self as engine, Connection};
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, LockStyle};
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
@@ -19,7 +20,6 @@ use treekeeper_sync::action::Reviewed;
 use treekeeper_sync::intervention::{Command, Ending, Intervention, Refusal};
 use treekeeper_sync::operation::{Depth, KnownCommits, Timestamp};
 
-use crate::engine::{self, Connection};
 use crate::repository::Repository;
 
 /// The shortest abbreviation of a commit id, as git has it.

@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 use treekeeper_config::Config;
 use treekeeper_config::duration::duration;
 use treekeeper_controller::Written;
+use treekeeper_engine::solr::Solr;
 use treekeeper_http::{Address, Authorities, Call, Client};
 use treekeeper_model::{Problem, Revision, quoted};
 use treekeeper_process::plaintext;
@@ -18,7 +19,6 @@ use treekeeper_report::findings::Finding;
 use treekeeper_secrets::SecretNames;
 
 use crate::deploy::hooks::HookEnvironment;
-use crate::solr::Solr;
 
 /// Each check is followed by a write to ZooKeeper.
 const EVERY_MIN: Duration = Duration::from_millis(100);

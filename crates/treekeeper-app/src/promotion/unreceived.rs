@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_engine::{ChangedFile, ClusterFiles, Effect, changes_to};
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
 
-use crate::engine::{ChangedFile, ClusterFiles, Effect, changes_to};
 use crate::inspect::trees::TreeReader;
 
 /// Returns the warning for an approval or a promotion, if it needs one; safe to print. `reader_of` returns the reader

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_controller::Service;
 use treekeeper_controller::store::status;
 use treekeeper_controller::watch::{CheckTimer, Watch};
+use treekeeper_engine::Connection;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
@@ -17,8 +18,6 @@ use treekeeper_report::{Line, Word, follow_up, summary};
 use treekeeper_session::runtime::Tokio;
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::exit::Exit;
-
-use crate::engine::Connection;
 
 /// How often the cluster or the daemon is read.
 const POLL: Duration = Duration::from_millis(250);

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use treekeeper_engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};
 use treekeeper_git::{CommitMetadata, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Layers, Revision, history, utc};
@@ -15,7 +16,6 @@ use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Timestamp;
 
 use self::memory::GenerationRecord;
-use crate::engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};
 
 /// The git repository that holds the tree files.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@ use treekeeper_controller::admission::{SyncRequest, sync_request};
 use treekeeper_controller::steps::drop_owed;
 use treekeeper_controller::store::records;
 use treekeeper_controller::{self as controller, Runtime, rollback};
+use treekeeper_engine::{self as engine, Connection, Updates};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
@@ -31,7 +32,6 @@ use treekeeper_sync::remedies::Command;
 use super::own_znodes::write;
 use super::performed::Audit;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
-use crate::engine::{self, Connection, Updates};
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
 

@@ -8,6 +8,7 @@ use treekeeper_controller::admission::SyncRequest;
 use treekeeper_controller::operate::{self, Backlog};
 use treekeeper_controller::store::records;
 use treekeeper_controller::{Service, deploy};
+use treekeeper_engine::{self as engine, Job, Updates};
 use treekeeper_model::{OnDrift, Problem, Revision};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_promotion::{Verdict, VerdictState};
@@ -22,7 +23,6 @@ use super::answer::{Answer, StatusAnswer};
 use super::query::Query;
 use super::{ClusterService, Run};
 use crate::deploy::plan_file;
-use crate::engine::{self, Job, Updates};
 use crate::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
 
 impl ClusterService {

@@ -26,6 +26,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::Trigger;
+use treekeeper_engine::{self as engine, Connection, ConnectionOptions};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, StageRecord};
@@ -36,7 +37,6 @@ use super::actor::actor;
 use super::repository::Repository;
 use super::settings::Settings;
 use crate::deploy::syncer::Syncer;
-use crate::engine::{self, Connection, ConnectionOptions};
 use crate::promotion::health_check::HealthCheck;
 use crate::worker::blocking;
 

@@ -6,6 +6,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::{SyncRequest, Trigger};
 use treekeeper_controller::operate::{self, Backlog};
 use treekeeper_controller::{Service, deploy, foresight};
+use treekeeper_engine::{self as engine, Job};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, Revision, whole_seconds};
@@ -20,8 +21,6 @@ use treekeeper_sync::remedies::Command;
 use super::answer::StatusAnswer;
 use super::{ClusterService, NeededStages, Run, blocking, unless};
 use crate::deploy::sync;
-use crate::engine;
-use crate::engine::Job;
 use crate::operate::status;
 
 /// When a status fetches the branch.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use treekeeper_config::private_file::random_key;
 use treekeeper_controller::admission::{SyncRequest, sync_request};
+use treekeeper_engine::run_against;
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_plan::saved::SavedOptions;
 use treekeeper_plan::snapshot::Snapshot;
@@ -17,7 +18,6 @@ use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::actor::actor;
 use crate::deploy::{plan_file, sync};
-use crate::engine::run_against;
 use crate::inspect::places::SourceLines;
 use crate::settings::Settings;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_config::private_file::random_key;
 use treekeeper_controller::admission::{SyncRequest, sync_request};
+use treekeeper_engine::{RepositorySource, edited_schemas, run_against};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Intent, NAMED_MAX, Phrase, Problem, Revision, listed, printable};
@@ -22,7 +23,6 @@ use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::actor::actor;
 use crate::deploy::sync;
-use crate::engine::{RepositorySource, edited_schemas, run_against};
 use crate::files::first_mounts;
 use crate::inspect::places::SourceLines;
 use crate::settings::Settings;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::rollback::Target;
+use treekeeper_engine as engine;
 use treekeeper_model::Problem;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_promotion::{Facts, Member};
@@ -20,7 +21,6 @@ use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 
 use super::{ClusterService, fleet};
-use crate::engine;
 use crate::operate::{audit, pause};
 use crate::settings::Settings;
 use crate::settings::fleet_settings::FleetSettings;

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_config::{Overrides, Sources};
+use treekeeper_engine::CommitCache;
 use treekeeper_model::{Problem, quoted};
 use treekeeper_promotion::{Member, Stage, Unavailable};
 use treekeeper_session as zk;
 
 use super::stages;
-use crate::engine::CommitCache;
 use crate::repository::Repository;
 use crate::settings::Settings;
 

@@ -26,6 +26,8 @@ use treekeeper_config::{
     ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys, Sources,
     StandIn,
 };
+use treekeeper_engine::Decrypters;
+use treekeeper_engine::solr::Solr;
 use treekeeper_git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
@@ -48,11 +50,9 @@ use super::repository::Repository;
 use crate::deploy::policy::{self, SyncPolicy};
 use crate::deploy::syncer::Syncer;
 use crate::deploy::{access, hooks};
-use crate::engine::Decrypters;
 use crate::promotion::health_check::HealthCheck;
 use crate::repository::memory::GenerationRecord;
 use crate::repository::mirror_place::{default_mirror, mirror_in};
-use crate::solr::Solr;
 
 /// All settings, read and merged.
 #[derive(Clone, Debug)]

@@ -5,10 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::header::HeaderValue;
 use treekeeper_config::duration::duration;
 use treekeeper_config::{self as config, Config, SolrKeys, UrlKey};
+use treekeeper_engine::solr::{Solr, SolrLogin};
 use treekeeper_http::{Address, Authorities, Identity};
 use treekeeper_model::Problem;
-
-use crate::solr::{Solr, SolrLogin};
 
 /// Returns the configured Solr, with the secrets that it needs, which are read here.
 ///

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use treekeeper_app::engine::intervene_on;
 use treekeeper_app::operate::audit;
 use treekeeper_convergence::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, Failed};
+use treekeeper_engine::intervene_on;
 use treekeeper_model::{ClusterVersion, DataVersion, Problem, Value};
 use treekeeper_process::progress::NOTE;
 use treekeeper_process::service_manager;

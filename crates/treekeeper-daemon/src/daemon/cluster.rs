@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::engine::CacheClient;
 use treekeeper_app::settings;
+use treekeeper_engine::CacheClient;
 use treekeeper_model::Problem;
 
 use super::Log;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::engine::{CacheClient, Connection, updates};
 use treekeeper_app::service::{Answer, ClusterService, Query, Run};
+use treekeeper_engine::{CacheClient, Connection, updates};
 use treekeeper_model::Problem;
 
 /// How long the session and the last comparison are kept after the last query.

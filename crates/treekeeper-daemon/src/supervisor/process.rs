@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::{Mutex, mpsc, watch};
-use treekeeper_app::engine::{CacheRequest, Connection};
 use treekeeper_app::service::ClusterService;
 use treekeeper_controller::Promoter;
 use treekeeper_controller::changes::Topic;
 use treekeeper_controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
+use treekeeper_engine::{CacheRequest, Connection};
 use treekeeper_model::ZnodePath;
 use treekeeper_reconciler::Ending;
 use treekeeper_reconciler::election::RELEASE;

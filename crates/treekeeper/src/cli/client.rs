@@ -1,9 +1,9 @@
 //! Calls the cluster service: in this process, or through a daemon with `--server`.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::engine::{Job, Updates};
 use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
 use treekeeper_config::private_file::random_key;
+use treekeeper_engine::{Job, Updates};
 use treekeeper_model::Problem;
 use treekeeper_plan::Secrets;
 use treekeeper_plan::json::PlanAnnotations;

@@ -1,9 +1,9 @@
 //! The code that `import`, `set` and `ln` share to run an edit and report its outcome.
 
 use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
-use treekeeper_app::engine::Job;
 use treekeeper_app::service::ClusterService;
 use treekeeper_app::settings::Settings;
+use treekeeper_engine::Job;
 use treekeeper_model::{Problem, ZnodePath};
 use treekeeper_report::reply::{Messages, Reply};
 use treekeeper_session::SessionOptions;

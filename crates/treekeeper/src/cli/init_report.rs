@@ -159,7 +159,7 @@ impl InitReply {
             next,
             // Suggest a `[solr]` section if configsets were adopted and none is configured.
             solr: (has_solr && matches!(settings.solr(), Ok(None)))
-                .then_some(treekeeper_app::solr::SECTION_EXAMPLE),
+                .then_some(treekeeper_engine::solr::SECTION_EXAMPLE),
         }
     }
 

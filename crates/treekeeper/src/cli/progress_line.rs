@@ -7,7 +7,7 @@ use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use treekeeper_app::engine::{Update, Updates, updates};
+use treekeeper_engine::{Update, Updates, updates};
 use treekeeper_process::progress::{Amount, Work};
 use treekeeper_sync::operation::Event;
 

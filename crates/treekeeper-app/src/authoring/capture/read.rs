@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_adoption::capture::WorkingCopy;
+use treekeeper_engine as engine;
 use treekeeper_git::{self as git, DirectoryFiles, Entry, FileSource, GitError, ReadLimits};
 use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
 use treekeeper_sources::{DeclaredMount, EncryptedFiles, Rules};
@@ -11,7 +12,6 @@ use treekeeper_treefile::{Diagnostic, FileValues};
 
 use crate::authoring::schemas;
 use crate::authoring::validate::settings_diagnostic;
-use crate::engine;
 
 /// Returns the files of these layers, named relative to `base`, or the errors in their settings.
 pub(super) fn working_copy(

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use treekeeper_adoption::AdoptedSubtree;
+use treekeeper_engine::Decrypters;
 use treekeeper_git::{self as git, ReadLimits, SETTINGS_FILE};
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
@@ -14,7 +15,6 @@ use treekeeper_sources::{EncryptedFiles, Rules};
 use crate::authoring::repository_file::RepositoryFile;
 use crate::authoring::validate::TreeFiles;
 use crate::authoring::worktree::{has_tree, has_tree_files, layers_at};
-use crate::engine::Decrypters;
 use crate::settings::Settings;
 
 /// A repository in a working tree, as it was before the command.

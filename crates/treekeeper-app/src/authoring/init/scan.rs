@@ -2,6 +2,7 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
+use treekeeper_engine::Updates;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, Problem, RUN_TIME_ROOTS, RuleSource,
@@ -13,7 +14,6 @@ use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
 
 use crate::authoring::export_files::check_mountable;
-use crate::engine::Updates;
 use crate::inspect::acls::{known_identities, live_acls};
 use crate::settings::principals::Principals;
 

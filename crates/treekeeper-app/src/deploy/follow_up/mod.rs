@@ -3,6 +3,8 @@
 mod commands;
 
 use treekeeper_controller::Round;
+use treekeeper_engine::Updates;
+use treekeeper_engine::solr::LiveConfigsets;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::{FollowUpStep, Owed};
 use treekeeper_model::skipped::SkippedReplicas;
@@ -11,8 +13,6 @@ use treekeeper_solr::{self as solr, CatchUp, DueReindex, ReindexResults, Reindex
 use treekeeper_sync::operation::Receipt;
 
 use super::syncer::Syncer;
-use crate::engine::Updates;
-use crate::solr::LiveConfigsets;
 
 pub use commands::run_optional;
 

@@ -61,7 +61,7 @@ fn every_documented_configuration_passes_config_check() {
                     name: name.to_string(),
                     bytes: block.into(),
                 };
-                treekeeper_app::engine::repository_settings(&file.into()).unwrap();
+                treekeeper_engine::repository_settings(&file.into()).unwrap();
                 continue;
             }
             let file = home.join("checked.toml");

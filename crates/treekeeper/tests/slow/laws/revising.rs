@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_app::engine::{Decrypter, Decrypters};
 use treekeeper_app::repository::Repository as Source;
+use treekeeper_engine::{Decrypter, Decrypters};
 use treekeeper_git::{GitOptions, ReadLimits};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Failure, Layers, Revision};

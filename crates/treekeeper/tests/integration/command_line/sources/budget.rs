@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use treekeeper_app::engine::{CommitCache, RepositorySource};
+use treekeeper_engine::{CommitCache, RepositorySource};
 use treekeeper_git::{GitOptions, ReadLimits};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::KnownCommits;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::engine::{self, ConnectionOptions, Job, RepositorySource, updates};
+use treekeeper_engine::{self as engine, ConnectionOptions, Job, RepositorySource, updates};
 use treekeeper_git::ReadLimits;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Intent, OnDrift, Overlay, Ownership};

@@ -24,9 +24,9 @@ use treekeeper_sync::operation::{
 };
 
 use super::Driver;
-use crate::engine::approve::approve;
-use crate::engine::connection::compute_digest_in_background;
-use crate::engine::request_size::check_largest_write;
+use crate::approve::approve;
+use crate::connection::compute_digest_in_background;
+use crate::request_size::check_largest_write;
 use crate::solr::read_for_plan;
 
 /// The description of a request.

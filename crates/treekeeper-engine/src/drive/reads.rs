@@ -13,7 +13,7 @@ use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{Depth, Scope};
 
 use super::Driver;
-use crate::engine::prefetch::Prefetch;
+use crate::prefetch::Prefetch;
 
 impl Driver<'_> {
     /// Reads the cluster. The last reading before the lock also gets the ACLs for our candidates.

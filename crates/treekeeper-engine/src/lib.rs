@@ -1,7 +1,14 @@
-//! The engine runs the core's operations and interventions against ZooKeeper and git. It borrows a session, and runs
-//! git on its own thread.
+//! The engine runs operations and interventions against ZooKeeper, git and Solr. It borrows a session, and runs git on
+//! its own thread.
 //!
-//! The engine makes no decisions: it performs a request or reports its failure.
+//! The engine makes no decisions: it performs a request or reports its failure. It knows no use case, and no key of the
+//! machine configuration.
+//!
+//! Start with [`drive()`], which runs one [`Job`]. [`RepositorySource`] turns a commit into its desired tree, and a
+//! [`Connection`] keeps a session and its caches for many operations.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod access_keys;
 mod after_operation;
@@ -29,6 +36,7 @@ mod reopen;
 mod request_size;
 mod revise;
 mod settings;
+pub mod solr;
 mod source;
 mod updates;
 mod validate_keys;

@@ -1,20 +1,14 @@
-//! The long-running parts of treekeeper's shell: the daemon with its HTTP server, and the agent.
+//! `treekeeper serve`: the daemon, with its HTTP API, its dashboard and its notifications.
 //!
-//! The interface may change with every release.
+//! This crate knows nothing of the agent or the command line, and its server sees no unmasked data.
 //!
-//! Start with `daemon`, which assembles `serve` from a `supervisor` and a `notifier` for each cluster, and one
-//! `server`. The routes are listed in `server/operations.rs`. `agent` is independent of those modules.
+//! Start with [`daemon`], which assembles `serve` from a [`supervisor`] and a [`notifier`] for each cluster, and one
+//! [`server`]. The routes are listed in `server/operations.rs`, and `server/gate.rs` guards each of them.
 
 // Only the command line prints.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-#[cfg(feature = "agent")]
-pub mod agent;
-#[cfg(feature = "serve")]
 pub mod daemon;
-#[cfg(feature = "serve")]
 pub mod notifier;
-#[cfg(feature = "serve")]
 pub mod server;
-#[cfg(feature = "serve")]
 pub mod supervisor;

@@ -52,7 +52,7 @@ struct Tree {
 fn shapes() -> Vec<(&'static str, Shape)> {
     vec![
         ("action", audit::AuditEntry::json_schema),
-        ("agent", Reply::<treekeeper_daemon::agent::Preview>::json_schema),
+        ("agent", Reply::<treekeeper_agent::Preview>::json_schema),
         ("candidate", lock::CandidateReport::json_schema),
         ("capture", Reply::<capture::CaptureReport>::json_schema),
         ("changes", Changes::json_schema),

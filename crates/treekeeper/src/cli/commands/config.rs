@@ -97,7 +97,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
         problems.extend(
             settings
                 .agent(None)
-                .and_then(|agent| treekeeper_daemon::agent::check_without_writing(&agent))
+                .and_then(|agent| treekeeper_agent::check_without_writing(&agent))
                 .err(),
         );
     }

@@ -4,11 +4,11 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
+#[cfg(feature = "agent")]
+use treekeeper_agent::wrong_file;
 use treekeeper_app::service::{Format, Query, View};
 use treekeeper_config::duration;
 use treekeeper_convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
-#[cfg(feature = "agent")]
-use treekeeper_daemon::agent::wrong_file;
 use treekeeper_model::Problem;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_report::published::Published;

@@ -4,8 +4,8 @@ use std::thread::{Builder, JoinHandle};
 
 use tokio_util::sync::CancellationToken;
 use tracing::subscriber::{NoSubscriber, set_default};
+use treekeeper_agent::Agent;
 use treekeeper_app::settings::agent::AgentSettings;
-use treekeeper_daemon::agent::Agent;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem};
 use treekeeper_session::SessionOptions;

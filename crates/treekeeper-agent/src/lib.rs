@@ -1,7 +1,14 @@
 //! The agent of a host: runs the operator's command to deploy the version in `/hosts`, and keeps the rendered files up
 //! to date.
 //!
-//! The protocol is in `core::exchange::agent`; this module provides its input and output on the host.
+//! The protocol is in `convergence/agent`; this crate provides its input and output on the host. It knows nothing of the
+//! daemon or of git.
+//!
+//! Start with `machine.rs`, which implements the protocol's `Machine`. `run_directory.rs` has the files that outlast a
+//! restart.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod command;
 mod destination;

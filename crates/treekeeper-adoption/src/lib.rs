@@ -27,7 +27,7 @@ pub use formats::{EXCLUDED_MAX, FormatRule};
 pub use repository::{ATTRIBUTES, Destination, Repository, repository};
 pub use root::{AdoptedSubtree, Adopter, AdoptionDepth, ExistingDirectory, Form, Secret, unsearched_files};
 pub use settings::{Additions, NEW_SETTINGS, mount_section};
-pub use survey::{Survey, SurveyResult};
+pub use survey::Survey;
 
 use treekeeper_model::{ZnodePath, printable};
 

@@ -28,7 +28,7 @@ pub struct Survey {
 
 /// A subtree that may hold configuration.
 #[derive(Clone, Debug)]
-pub struct Candidate {
+pub(crate) struct Candidate {
     pub path: ZnodePath,
     pub system: System,
     /// The znodes in it that applications write.
@@ -39,7 +39,7 @@ pub struct Candidate {
 
 /// A cluster's subtrees, divided into candidates for adoption and skipped subtrees.
 #[derive(Debug, Default)]
-pub struct SurveyResult {
+pub(crate) struct SurveyResult {
     pub candidates: Vec<Candidate>,
     pub skipped: Vec<Skipped>,
 }
@@ -180,7 +180,7 @@ impl Roles<'_> {
     }
 
     /// Divides the tree, which must have its data.
-    pub fn divide(&self) -> SurveyResult {
+    pub(crate) fn divide(&self) -> SurveyResult {
         let tree = self.tree;
         let mut division = SurveyResult::default();
         for id in tree.children(tree.root()) {
@@ -197,7 +197,7 @@ impl Roles<'_> {
     }
 
     /// Divides only the subtree at `path`, which the operator has named. The result is empty if it does not exist.
-    pub fn divide_within(&self, path: &ZnodePath) -> SurveyResult {
+    pub(crate) fn divide_within(&self, path: &ZnodePath) -> SurveyResult {
         let mut division = SurveyResult::default();
         let mut id = self.tree.root();
         let mut configuration = None;

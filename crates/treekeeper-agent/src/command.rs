@@ -15,7 +15,7 @@ use super::leftover;
 use super::output::{OUTPUT, Output};
 
 /// How long a command may take to exit after it was asked to terminate.
-pub const GRACE: Duration = Duration::from_secs(10);
+pub(crate) const GRACE: Duration = Duration::from_secs(10);
 /// The environment variables that commands inherit from the agent.
 const PASSED: [&str; 3] = ["PATH", "HOME", "LANG"];
 

@@ -22,7 +22,7 @@ const LINKS_MAX: usize = 40;
 const SET_GROUP_ID: u32 = 0o2000;
 
 /// A path that this process can write, as far as that can be checked in advance.
-pub struct Destination {
+pub(crate) struct Destination {
     /// The path with symbolic links resolved.
     pub path: PathBuf,
     old: Option<Metadata>,
@@ -31,7 +31,7 @@ pub struct Destination {
 }
 
 /// A complete new file that has not replaced its destination yet.
-pub struct Staged {
+pub(crate) struct Staged {
     pub file: NamedTempFile,
     target: PathBuf,
     /// The mount point that is to get its content.
@@ -147,7 +147,7 @@ fn write_beside(target: &Path, bytes: &[u8]) -> io::Result<NamedTempFile> {
 ///
 /// # Errors
 /// A file in its place, missing permissions, a read-only file system.
-pub fn writable_directory(path: &Path) -> io::Result<Metadata> {
+pub(crate) fn writable_directory(path: &Path) -> io::Result<Metadata> {
     let existing = path
         .ancestors()
         .find(|path| path.exists())

@@ -37,7 +37,7 @@ pub fn check(files: &[Rendered], read: &Sources, kept: &Sources) -> Result<BTree
 
 /// Removes the files that a repair would give their first decrypted data although others can read them, and returns
 /// the refusal of the first.
-pub fn withhold(files: &mut Vec<Rendered>, sources: &Sources) -> Option<Failed> {
+pub(crate) fn withhold(files: &mut Vec<Rendered>, sources: &Sources) -> Option<Failed> {
     let is_exposed = |file: &mut Rendered| {
         !sources.is_secret_file(&file.settings)
             && is_open(&file.settings)

@@ -28,7 +28,7 @@ pub struct Rendered {
 ///
 /// # Errors
 /// A template that fails, content that the format cannot hold.
-pub fn rendered(files: &[FileSettings], sources: &Sources) -> Result<Vec<Rendered>, Failed> {
+pub(crate) fn rendered(files: &[FileSettings], sources: &Sources) -> Result<Vec<Rendered>, Failed> {
     let one = |(file, subtree): (&FileSettings, &Subtree)| {
         let format = file.format().map_err(|problem| file.cannot_render(&problem))?;
         Ok(Rendered {
@@ -50,7 +50,7 @@ pub fn rendered(files: &[FileSettings], sources: &Sources) -> Result<Vec<Rendere
 }
 
 /// Returns the failure to write a file.
-pub fn cannot_write(path: &Path, error: &std::io::Error) -> Failed {
+pub(crate) fn cannot_write(path: &Path, error: &std::io::Error) -> Failed {
     Failed::new(format!(
         "cannot write {}: {error}",
         printable(&path.to_string_lossy())
@@ -59,7 +59,7 @@ pub fn cannot_write(path: &Path, error: &std::io::Error) -> Failed {
 
 impl Rendered {
     /// Returns whether the content may depend on decrypted data. A template need not use all of its subtree.
-    pub fn is_secret(&self, sources: &Sources) -> bool {
+    pub(crate) fn is_secret(&self, sources: &Sources) -> bool {
         let from = &self.settings.from;
         let without_secrets = || {
             let format = self.settings.format().ok()?;
@@ -85,7 +85,7 @@ impl Rendered {
 ///
 /// # Errors
 /// A destination that can't be written to, a check or a reload that fails.
-pub fn install(
+pub(crate) fn install(
     files: &[Rendered],
     directory: &Path,
     run: impl Fn(&[String]) -> Result<(), Failed>,
@@ -125,7 +125,7 @@ pub fn install(
 }
 
 /// Returns the reload commands of the changed files in the order of the configuration, without duplicates.
-pub fn reloads(files: &[Rendered], changed: &BTreeSet<PathBuf>) -> Vec<Vec<String>> {
+pub(crate) fn reloads(files: &[Rendered], changed: &BTreeSet<PathBuf>) -> Vec<Vec<String>> {
     let mut seen = BTreeSet::new();
     let files = files
         .iter()
@@ -136,7 +136,7 @@ pub fn reloads(files: &[Rendered], changed: &BTreeSet<PathBuf>) -> Vec<Vec<Strin
 }
 
 /// Returns the files that were replaced, and not reloaded.
-pub fn pending(directory: &Path) -> BTreeSet<PathBuf> {
+pub(crate) fn pending(directory: &Path) -> BTreeSet<PathBuf> {
     let text = fs::read(directory.join(RELOADS)).unwrap_or_default();
     serde_json::from_slice(&text).unwrap_or_default()
 }

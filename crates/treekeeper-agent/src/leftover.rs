@@ -14,7 +14,7 @@ const FILE: &str = "command";
 const POLL: Duration = Duration::from_millis(50);
 
 /// Returns a command that records its process in its working directory; no shell interprets its arguments.
-pub fn noted(program: &str) -> Command {
+pub(crate) fn noted(program: &str) -> Command {
     // The command starts only if the agent is still alive after the record is written, so it never runs unrecorded.
     let script = format!("{PRINT_PROCESS} >{FILE} && kill -0 \"$0\" && exec \"$@\"");
     let mut command = Command::new("/bin/sh");
@@ -26,12 +26,12 @@ pub fn noted(program: &str) -> Command {
 }
 
 /// Removes the record of a command that has exited.
-pub fn forget(directory: &Path) {
+pub(crate) fn forget(directory: &Path) {
     let _ = fs::remove_file(directory.join(FILE));
 }
 
 /// Terminates the command that a killed agent left running, with its child processes; returns whether there was one.
-pub fn end(directory: &Path, grace: Duration) -> bool {
+pub(crate) fn end(directory: &Path, grace: Duration) -> bool {
     let text = fs::read_to_string(directory.join(FILE)).unwrap_or_default();
     forget(directory);
     let Some(left) = Process::parse(&text).filter(Process::lives) else {

@@ -26,7 +26,7 @@ const TURN_MAX: Duration = Duration::from_secs(5);
 
 /// The agent's metrics; clones share them.
 #[derive(Clone)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     registry: Arc<Registry>,
     deploys: Family<Outcome, Counter>,
     deploying: Gauge,
@@ -35,7 +35,7 @@ pub struct Metrics {
 
 /// The label for a deploy's outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// `done` or `error`.
     pub outcome: &'static str,
 }

@@ -14,7 +14,7 @@ use treekeeper_process::system::punch_hole;
 use treekeeper_secrets::SecretNames;
 
 /// The file's name in the run directory.
-pub const OUTPUT: &str = "output.log";
+pub(crate) const OUTPUT: &str = "output.log";
 /// The log's permissions are restricted because commands may print passwords.
 const MODE: u32 = 0o640;
 /// How much of the end of the log is kept.
@@ -25,7 +25,7 @@ const TAIL_BYTES: usize = 4 * 1024;
 const TRIM_PAUSE: Duration = Duration::from_secs(1);
 
 /// The log, opened for one command.
-pub struct Output {
+pub(crate) struct Output {
     file: File,
     /// Where this command's part begins.
     begin: u64,
@@ -109,7 +109,7 @@ impl Output {
 
 /// Restricts the permissions of logs from an earlier release, then keeps trimming the output of leftover processes;
 /// never returns.
-pub async fn keep_bounded(directory: PathBuf) {
+pub(crate) async fn keep_bounded(directory: PathBuf) {
     let path = directory.join(OUTPUT);
     for path in [&path, &directory.join(format!("{OUTPUT}.1"))] {
         if let Ok(found) = path.metadata() {

@@ -33,7 +33,7 @@ struct KeptSession {
 }
 
 /// The run directory, locked until this value is dropped.
-pub struct RunDirectory {
+pub(crate) struct RunDirectory {
     path: PathBuf,
     /// The value that this agent last wrote to [`REPAIR_ERROR`].
     repair_error: Option<Option<String>>,
@@ -214,7 +214,7 @@ impl RunDirectory {
 }
 
 /// Returns the deploy state that is recorded in a run directory.
-pub fn convergence_in(directory: &Path) -> Convergence {
+pub(crate) fn convergence_in(directory: &Path) -> Convergence {
     let text = fs::read_to_string(directory.join("host_version")).unwrap_or_default();
     let version = text.lines().next().and_then(|line| json_value(line.as_bytes()));
     let seen = fs::read(directory.join(SEEN))
@@ -224,7 +224,7 @@ pub fn convergence_in(directory: &Path) -> Convergence {
 }
 
 /// Returns why the agent of a directory could not repair its files.
-pub fn repair_error_in(directory: &Path) -> Option<String> {
+pub(crate) fn repair_error_in(directory: &Path) -> Option<String> {
     fs::read_to_string(directory.join(REPAIR_ERROR)).ok()
 }
 

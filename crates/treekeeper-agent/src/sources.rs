@@ -50,7 +50,7 @@ struct FoundSubtree {
 }
 
 /// Why subtrees were not read.
-pub enum SourcesError {
+pub(crate) enum SourcesError {
     /// A sync wrote during the read, so the tree may be a mix of two versions.
     Overtaken,
     Failed(Failed),
@@ -76,17 +76,17 @@ impl Sources {
     }
 
     /// Returns whether a subtree may hold decrypted data.
-    pub fn holds_plaintext(&self, from: &ZnodePath) -> bool {
+    pub(crate) fn holds_plaintext(&self, from: &ZnodePath) -> bool {
         !self.plain.contains(from)
     }
 
     /// Returns whether any subtree may hold decrypted data.
-    pub fn is_secret(&self) -> bool {
+    pub(crate) fn is_secret(&self) -> bool {
         self.subtrees.keys().any(|from| self.holds_plaintext(from))
     }
 
     /// Returns whether a deploy has given a file decrypted data.
-    pub fn is_secret_file(&self, file: &FileSettings) -> bool {
+    pub(crate) fn is_secret_file(&self, file: &FileSettings) -> bool {
         match &self.secret_files {
             Some(paths) => paths.contains(&file.path),
             None => self.subtrees.contains_key(&file.from) && self.holds_plaintext(&file.from),
@@ -115,7 +115,7 @@ impl Sources {
     ///
     /// # Errors
     /// See [`SourcesError`].
-    pub async fn refreshed(
+    pub(crate) async fn refreshed(
         &self,
         session: &Session,
         hosts: &ZnodePath,

@@ -17,7 +17,7 @@ pub fn actor() -> String {
 }
 
 /// Returns the name of this machine.
-pub fn machine() -> String {
+pub(crate) fn machine() -> String {
     plain(&rustix::system::uname().nodename().to_string_lossy(), "localhost")
 }
 

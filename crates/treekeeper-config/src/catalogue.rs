@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::keys::Config;
 
 /// The prefix of all of treekeeper's environment variables.
-pub const PREFIX: &str = "TREEKEEPER_";
+pub(crate) const PREFIX: &str = "TREEKEEPER_";
 
 /// A section of the file.
 pub struct Section {
@@ -62,12 +62,12 @@ pub fn sections() -> &'static [Section] {
 }
 
 /// Returns all keys.
-pub fn keys() -> impl Iterator<Item = &'static KeyEntry> {
+pub(crate) fn keys() -> impl Iterator<Item = &'static KeyEntry> {
     sections().iter().flat_map(|section| &section.keys)
 }
 
 /// Returns the key that an environment variable sets.
-pub fn key_of(variable: &str) -> Option<&'static str> {
+pub(crate) fn key_of(variable: &str) -> Option<&'static str> {
     // Deriving the catalogue is half the work of a short command, so the usual keys are tried first.
     let all = std::iter::once_with(keys)
         .flatten()

@@ -39,7 +39,7 @@ pub fn duration(key: &str, text: &str) -> Result<Duration, Problem> {
 }
 
 /// Formats a duration as whole seconds, in the syntax of the configuration.
-pub fn seconds(duration: Duration) -> String {
+pub(crate) fn seconds(duration: Duration) -> String {
     format!("{}s", duration.as_secs())
 }
 

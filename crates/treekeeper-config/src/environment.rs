@@ -14,7 +14,7 @@ use super::{Layer, Source, fault};
 /// zc.zkdeployment's variable for the connection string. Our own variable takes precedence.
 const ZOOKEEPER_OF_THE_ORIGINAL: &str = "ZC_ZK_CONNECTION_STRING";
 /// Names the configuration file.
-pub const CONFIG_FILE: &str = "TREEKEEPER_CONFIG";
+pub(crate) const CONFIG_FILE: &str = "TREEKEEPER_CONFIG";
 /// Variables that do not correspond to a key. The agent passes some of them to deploy commands.
 const OTHERS: &[&str] = &[
     CONFIG_FILE,
@@ -27,7 +27,7 @@ const OTHERS: &[&str] = &[
 ];
 
 /// Returns the variable that sets a key, and its text, if one does.
-pub fn set(key: &KeyEntry) -> Option<(String, String)> {
+pub(crate) fn set(key: &KeyEntry) -> Option<(String, String)> {
     let original = (key.key == "zookeeper").then(|| ZOOKEEPER_OF_THE_ORIGINAL.to_owned());
     [Some(key.variable.clone()), original]
         .into_iter()
@@ -65,7 +65,7 @@ fn text_of(variable: &str) -> Option<String> {
 ///
 /// # Errors
 /// Fails if a value is invalid for its key.
-pub fn layer() -> Result<Layer, Problem> {
+pub(crate) fn layer() -> Result<Layer, Problem> {
     let mut table = Table::new();
     if let Some(text) = text_of(ZOOKEEPER_OF_THE_ORIGINAL) {
         insert(&mut table, "zookeeper", Value::String(text));

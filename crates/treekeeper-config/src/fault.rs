@@ -3,14 +3,15 @@
 use super::catalogue::keys;
 
 /// Sections that refer to secrets, where users may write the secret itself by mistake.
-pub const SECRET_SECTIONS: [&str; 5] = ["auth", "acl.principals", "webhook", "notify", "commit_status"];
+pub(crate) const SECRET_SECTIONS: [&str; 5] =
+    ["auth", "acl.principals", "webhook", "notify", "commit_status"];
 /// The suffix of the keys that refer to secrets in `[serve.oidc]`.
-pub const SECRET_KEY: &str = "_secret";
+pub(crate) const SECRET_KEY: &str = "_secret";
 /// Keys of those sections that take one of a few words.
-pub const WORDS: [&str; 3] = ["events", "forge", "success"];
+pub(crate) const WORDS: [&str; 3] = ["events", "forge", "success"];
 
 /// Returns the error message as `sentence` does, but omits the value if it may be a secret.
-pub fn redacted_sentence(message: &str, key: &str) -> String {
+pub(crate) fn redacted_sentence(message: &str, key: &str) -> String {
     let is_word = WORDS.iter().any(|name| key.ends_with(name));
     let names_secrets = SECRET_SECTIONS.iter().any(|section| key.starts_with(section));
     if names_secrets && !is_word || key.ends_with(SECRET_KEY) {
@@ -21,7 +22,7 @@ pub fn redacted_sentence(message: &str, key: &str) -> String {
 }
 
 /// Returns the error message for users, given the parser's message and the full name of the key.
-pub fn sentence(message: &str, key: &str) -> String {
+pub(crate) fn sentence(message: &str, key: &str) -> String {
     // serde puts the offending name in backticks, followed by the names that it expects.
     let quoted: Vec<&str> = message.split('`').skip(1).step_by(2).collect();
     let (name, others) = quoted

@@ -100,7 +100,7 @@ pub fn read_text(path: &Path) -> Result<String, Problem> {
 /// # Errors
 /// Fails if the named file does not exist, a file does not parse or has unknown keys, or a variable has an invalid
 /// value.
-pub fn layers(overrides: &Overrides) -> Result<Vec<Layer>, Problem> {
+pub(crate) fn layers(overrides: &Overrides) -> Result<Vec<Layer>, Problem> {
     let is_named = named(overrides).is_some();
     let exists = |path: &PathBuf| is_named || path.exists();
     let layer = |path: PathBuf| {
@@ -136,7 +136,7 @@ pub fn searched(overrides: &Overrides) -> Vec<PathBuf> {
 ///
 /// # Errors
 /// Fails if the merged layers are inconsistent.
-pub fn joined(layers: &[Layer]) -> Result<Config, Problem> {
+pub(crate) fn joined(layers: &[Layer]) -> Result<Config, Problem> {
     let mut merged = toml::Table::new();
     for layer in layers {
         lay_over(&mut merged, layer.table.clone(), "");
@@ -238,7 +238,7 @@ fn key(header: Option<&str>, line: &str) -> String {
 }
 
 /// Returns the system's file, then the user's.
-pub fn default_paths() -> Vec<PathBuf> {
+pub(crate) fn default_paths() -> Vec<PathBuf> {
     let user = std::env::var_os("XDG_CONFIG_HOME")
         .map(PathBuf::from)
         .filter(|path| path.is_absolute())

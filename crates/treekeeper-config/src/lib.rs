@@ -36,14 +36,14 @@ pub use overrides::{Environment, Overrides, StandIn};
 
 /// The source of a configuration layer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub(crate) enum Source {
     File(PathBuf),
     Environment,
 }
 
 /// The keys that one source sets.
 #[derive(Clone)]
-pub struct Layer {
+pub(crate) struct Layer {
     pub source: Source,
     pub table: toml::Table,
 }

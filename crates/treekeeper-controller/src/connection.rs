@@ -119,12 +119,12 @@ impl WatchedChanges {
     }
 
     /// Returns whether znodes of the managed tree were written, and nothing else.
-    pub fn are_only_paths(&self) -> bool {
+    pub(crate) fn are_only_paths(&self) -> bool {
         !(self.paths.is_empty() || self.hosts || self.coordination || self.everything)
     }
 
     /// Returns whether the managed tree may have been written.
-    pub fn may_affect_tree(&self) -> bool {
+    pub(crate) fn may_affect_tree(&self) -> bool {
         self.everything || !self.paths.is_empty()
     }
 

@@ -54,7 +54,7 @@ struct Position {
 
 impl LastState {
     /// Returns the state of a later reading. Unreadable znodes change nothing.
-    pub fn updated(&self, cluster: &ClusterReading, records: &Records, now: Timestamp) -> LastState {
+    pub(crate) fn updated(&self, cluster: &ClusterReading, records: &Records, now: Timestamp) -> LastState {
         let state = cluster.state.state();
         if state.is_none() && !cluster.state.is_absent() {
             return self.clone();
@@ -93,7 +93,7 @@ impl LastState {
     }
 
     /// Returns whether any record is older than in `seen`: this state is of an older copy, or of a lagging server.
-    pub fn precedes(&self, seen: &LastState) -> bool {
+    pub(crate) fn precedes(&self, seen: &LastState) -> bool {
         // A cluster without a sync is a new one at the same address, unless that would lift a hold.
         if self.generation == 0 && !seen.has_hold() {
             return false;
@@ -104,19 +104,19 @@ impl LastState {
     }
 
     /// Returns whether the cluster has lost all records of the syncs in `seen`.
-    pub fn is_emptied(&self, seen: &LastState) -> bool {
+    pub(crate) fn is_emptied(&self, seen: &LastState) -> bool {
         self.is_empty && seen.generation > 0
     }
 
     /// Returns whether both states come from the same data, whatever their addresses.
-    pub fn is_of_same_cluster(&self, other: &LastState) -> bool {
+    pub(crate) fn is_of_same_cluster(&self, other: &LastState) -> bool {
         let origin = |state: &LastState| state.hosts_created_ms.zip(state.state_czxid);
         (origin(self).is_some() && origin(self) == origin(other))
             || other.all_sync_ids().any(|id| self.sync_ids.contains(id))
     }
 
     /// Returns whether a stop, a pause, a pin or a rejected commit restricts the daemon.
-    pub fn has_hold(&self) -> bool {
+    pub(crate) fn has_hold(&self) -> bool {
         self.is_stopped || self.pin.is_some() || self.is_restricted
     }
 

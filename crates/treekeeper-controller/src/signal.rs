@@ -59,7 +59,7 @@ impl<T> Signal<T> {
     }
 
     /// Changes the value, and wakes the receivers only if `change` returns true.
-    pub fn modify_if(&self, change: impl FnOnce(&mut T) -> bool) {
+    pub(crate) fn modify_if(&self, change: impl FnOnce(&mut T) -> bool) {
         if !change(&mut self.0.value.write().unwrap_or_else(PoisonError::into_inner)) {
             return;
         }

@@ -17,7 +17,7 @@ use super::store::{ledger, records};
 ///
 /// # Errors
 /// Returns the wait if other clusters hold all turns, or too few witnesses have stored the claim.
-pub async fn claim<S: Service>(
+pub(crate) async fn claim<S: Service>(
     service: &S,
     facts: &mut Facts,
     cluster: &str,
@@ -71,7 +71,7 @@ pub async fn claim<S: Service>(
 }
 
 /// Removes a cluster's claims on commits that it never deployed, unless a sync is running there.
-pub async fn release<S: Service>(
+pub(crate) async fn release<S: Service>(
     service: &S,
     facts: &Facts,
     cluster: &str,

@@ -18,7 +18,7 @@ const ROLE_PREFIX: &str = "lr-";
 
 /// A candidate in the queue of a lock: the first one holds it.
 #[derive(Debug)]
-pub struct AgentLock {
+pub(crate) struct AgentLock {
     directory: String,
     name: String,
     /// Whether the candidate is left over from a deploy that failed or was killed.
@@ -26,7 +26,7 @@ pub struct AgentLock {
 }
 
 /// A candidate's position.
-pub enum Position<W> {
+pub(crate) enum Position<W> {
     First,
     /// Behind this candidate, which is watched.
     Behind(String, W),
@@ -169,7 +169,7 @@ impl AgentLock {
 }
 
 /// Releases the candidates that a killed agent left in the queue of a path's lock, on the resumed session.
-pub async fn release_leftovers<C: Client>(client: &C, of: &ZnodePath) -> Result<(), C::Error> {
+pub(crate) async fn release_leftovers<C: Client>(client: &C, of: &ZnodePath) -> Result<(), C::Error> {
     let directory = queue_of(of);
     for name in client.children(&directory).await? {
         let path = format!("{directory}/{name}");
@@ -181,12 +181,12 @@ pub async fn release_leftovers<C: Client>(client: &C, of: &ZnodePath) -> Result<
 }
 
 /// Returns the directory of the slot that outlives the session of the holder of this path's lock.
-pub fn slot_directory(of: &ZnodePath) -> ZnodePath {
+pub(crate) fn slot_directory(of: &ZnodePath) -> ZnodePath {
     ZnodePath::fixed(AGENT_LOCKS).join(&format!("{HELD}{}", of.as_str().replace('/', ",")))
 }
 
 /// Returns the directories of the slots of all locks, as far as they may be listed.
-pub async fn slot_directories<C: Client>(client: &C) -> Result<Vec<ZnodePath>, C::Error> {
+pub(crate) async fn slot_directories<C: Client>(client: &C) -> Result<Vec<ZnodePath>, C::Error> {
     let names = match client.children(AGENT_LOCKS).await {
         Err(error) if C::is_denied(&error) => Vec::new(),
         names => names?,

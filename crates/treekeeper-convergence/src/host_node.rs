@@ -10,7 +10,7 @@ use treekeeper_sync::operation::OpFault;
 
 /// The result of claiming a host's node.
 #[derive(Debug)]
-pub enum Claim {
+pub(crate) enum Claim {
     /// This session owns the znode.
     Ours,
     /// This session owns the znode, and has replaced a persistent znode with these properties.
@@ -20,7 +20,11 @@ pub enum Claim {
 }
 
 /// Claims a host's znode for this session and sets its data; unchanged data are not written.
-pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) -> Result<Claim, C::Error> {
+pub(crate) async fn claim_host<C: Client>(
+    client: &C,
+    path: &ZnodePath,
+    data: &[u8],
+) -> Result<Claim, C::Error> {
     let text = path.as_str();
     for _ in 0..TRIES_MAX {
         let Some(old) = client.get(text).await? else {
@@ -53,7 +57,7 @@ pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) ->
 }
 
 /// Returns whether this session owns an ephemeral znode.
-pub async fn owns<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
+pub(crate) async fn owns<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
     match client.stat(path).await {
         Err(error) if C::is_denied(&error) => Ok(false),
         stat => Ok(stat?.is_some_and(|stat| stat.ephemeral_owner == client.id())),

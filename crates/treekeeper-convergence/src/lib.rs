@@ -7,7 +7,7 @@
 //! decides when it is a host's turn, and [`rendering`] produces the files that an agent writes.
 
 pub mod agent;
-pub mod agent_locks;
+mod agent_locks;
 pub mod content;
 pub mod host_node;
 pub mod monitor;
@@ -15,7 +15,7 @@ pub mod rendering;
 pub mod restore;
 pub mod rollout;
 pub mod roster;
-pub mod slot;
+mod slot;
 pub mod slots;
 
 use jiff::Timestamp;
@@ -29,7 +29,7 @@ use crate::restore::SeenWrites;
 /// The status while a deploy has to wait: nothing of the version is there yet.
 pub const WAITING: &str = "waiting";
 /// The status while files are written and commands run.
-pub const DEPLOYING: &str = "deploying";
+pub(crate) const DEPLOYING: &str = "deploying";
 
 /// An agent's next step.
 #[derive(Clone, Debug, PartialEq)]
@@ -246,7 +246,7 @@ impl Failed {
 }
 
 /// Returns whether a status says that this version is being deployed.
-pub fn says_deploying(status: &str, version: &Value) -> bool {
+pub(crate) fn says_deploying(status: &str, version: &Value) -> bool {
     let parsed = Status::parse(status);
     parsed.is_ok_and(|parsed| parsed.version == status_word(version) && parsed.status == DEPLOYING)
 }
@@ -259,7 +259,7 @@ pub fn status_word(version: &Value) -> String {
 
 /// The contents of a host's znode.
 #[derive(Clone, Debug, Default)]
-pub struct HostRecord {
+pub(crate) struct HostRecord {
     /// The machine's name.
     pub name: String,
     pub role: Option<String>,

@@ -11,7 +11,7 @@ use treekeeper_model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, dec
 
 /// The progress of a version's rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RolloutProgress {
+pub(crate) enum RolloutProgress {
     /// These canaries don't run it yet.
     Canaries(Vec<String>),
     /// All canaries run the version, and must do so for this much longer.
@@ -33,7 +33,7 @@ pub struct Canary {
 }
 
 /// Returns the znodes from which [`canaries_in`] learns of the canaries.
-pub fn nodes(rollout: &Rollout, hosts: &ZnodePath) -> Vec<ZnodePath> {
+pub(crate) fn nodes(rollout: &Rollout, hosts: &ZnodePath) -> Vec<ZnodePath> {
     let roster = ZnodePath::fixed(ROSTER_PATH);
     let nodes = |name: &String| [hosts.join(name), roster.join(name)];
     let nodes = rollout.canaries.iter().flat_map(nodes);
@@ -42,7 +42,7 @@ pub fn nodes(rollout: &Rollout, hosts: &ZnodePath) -> Vec<ZnodePath> {
 
 /// Returns the state of the canaries from their znodes, except canaries that an operator has removed from the rollout
 /// since it was read.
-pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec<Canary> {
+pub(crate) fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec<Canary> {
     let read = |path: ZnodePath| {
         live.find(&path)
             .map(|id| live.content(id))
@@ -162,7 +162,7 @@ pub fn was_open(rollout: &Rollout, hosts: &[Host]) -> bool {
 }
 
 /// Returns the progress of a rollout at `now_ms`, by the server's clock.
-pub fn stage(rollout: &Rollout, canaries: &[Canary], now_ms: i64) -> RolloutProgress {
+pub(crate) fn stage(rollout: &Rollout, canaries: &[Canary], now_ms: i64) -> RolloutProgress {
     match awaited(rollout, canaries) {
         RolloutCondition::Canaries(pending) => RolloutProgress::Canaries(pending),
         // Clocks of servers may differ a little.

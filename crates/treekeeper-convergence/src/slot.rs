@@ -11,7 +11,7 @@ use treekeeper_model::{DataVersion, LiveTree, ZnodePath};
 /// The holder of a slot, as recorded in the slot's znode.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Holder {
+pub(crate) struct Holder {
     pub host: String,
     /// The machine and the run directory, which tell two agents of one name apart; a stored slot may lack it.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -22,7 +22,7 @@ pub struct Holder {
 
 /// A slot that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub(crate) struct Held {
     pub name: String,
     pub holder: Holder,
     /// When its node was last written, in milliseconds since 1970 by the server's clock.
@@ -56,14 +56,14 @@ impl Held {
 
 /// Returns the remainder at `now_ms` of a period that began at `since_ms`, both by the server's clock; `None` if it is
 /// over.
-pub fn left(seconds: u64, since_ms: i64, now_ms: i64) -> Option<Duration> {
+pub(crate) fn left(seconds: u64, since_ms: i64, now_ms: i64) -> Option<Duration> {
     let past = u64::try_from(now_ms.saturating_sub(since_ms)).unwrap_or(0);
     let left = Duration::from_secs(seconds).checked_sub(Duration::from_millis(past));
     left.filter(|left| !left.is_zero())
 }
 
 /// Returns the slots that were read.
-pub fn held(live: &LiveTree, directory: &ZnodePath) -> Vec<Held> {
+pub(crate) fn held(live: &LiveTree, directory: &ZnodePath) -> Vec<Held> {
     let slots = live.find(directory);
     let slots = slots.into_iter().flat_map(|slots| live.children(slots));
     let held = |id| {
@@ -79,7 +79,7 @@ pub fn held(live: &LiveTree, directory: &ZnodePath) -> Vec<Held> {
 }
 
 /// Returns the name of a slot that has no node, if there is one.
-pub fn free(names: &[String], slots: usize) -> Option<String> {
+pub(crate) fn free(names: &[String], slots: usize) -> Option<String> {
     let mut all = (0..slots).map(|slot| slot.to_string());
     all.find(|slot| !names.contains(slot))
 }

@@ -24,7 +24,7 @@ const TIMEOUTS_IN_FLIGHT_MAX: u32 = 3;
 
 /// A slot that is held.
 #[derive(Debug)]
-pub struct Slot {
+pub(crate) struct Slot {
     directory: ZnodePath,
     name: String,
     holder: Holder,
@@ -33,7 +33,7 @@ pub struct Slot {
 }
 
 /// All slots are held.
-pub struct SlotsFull<W> {
+pub(crate) struct SlotsFull<W> {
     /// The hosts that hold the slots; empty if other hosts keep winning the race.
     pub hosts: Vec<String>,
     /// A watch on one of the slots.

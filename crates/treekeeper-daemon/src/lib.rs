@@ -9,6 +9,6 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod daemon;
-pub mod notifier;
+mod notifier;
 pub mod server;
 pub mod supervisor;

@@ -128,7 +128,7 @@ impl Listing {
 
 impl CommitReader<'_> {
     /// Reads all files of the commit, and reports their errors.
-    pub fn read_in_full(&mut self) -> Result<CommitTree, CommitTreeError> {
+    pub(crate) fn read_in_full(&mut self) -> Result<CommitTree, CommitTreeError> {
         let (files, settings) = read_files_and_settings(self.mirror, self.revision, &self.limits)?;
         let settings = settings.with_configured(self.rules);
 
@@ -171,7 +171,11 @@ impl CommitReader<'_> {
 
     /// Returns the rules extended with the value files that these tree files reference, if there are any. `vault` seals
     /// the encrypted files.
-    pub fn with_values(&mut self, files: &[SourceFile], vault: &mut Vault) -> Result<Option<Rules>, Failure> {
+    pub(crate) fn with_values(
+        &mut self,
+        files: &[SourceFile],
+        vault: &mut Vault,
+    ) -> Result<Option<Rules>, Failure> {
         let mut below = CommitFiles::new(self.mirror, self.revision, &self.limits);
         let mut with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
         if let Some(rules) = &mut with_values {

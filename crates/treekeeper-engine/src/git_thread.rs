@@ -20,7 +20,7 @@ type GitTask = Box<dyn FnOnce(&mut RepositorySource) + Send>;
 ///
 /// Dropping it terminates the thread after the current task. If git was halted, the drop waits for the thread, so that
 /// no git process outlives ours and keeps the mirror's lock.
-pub struct GitThread {
+pub(crate) struct GitThread {
     /// The repository, until git is first needed. Cached results need no thread.
     idle: Option<RepositorySource>,
     /// `None` before the thread starts, and once it is being dropped.

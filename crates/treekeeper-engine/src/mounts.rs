@@ -268,7 +268,7 @@ fn cost(
 ///
 /// # Errors
 /// Fails if the file can't be read.
-pub fn content(path: &str, files: &mut dyn FileSource) -> Result<SharedBytes, GitError> {
+pub(crate) fn content(path: &str, files: &mut dyn FileSource) -> Result<SharedBytes, GitError> {
     let entries = files.list(&[path])?.into_iter();
     let file = entries.filter(|entry| entry.is_file()).take(1);
     Ok(read_data(file.collect(), files)?.pop().unwrap_or_default())

@@ -216,7 +216,10 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
 ///
 /// # Errors
 /// See [`repository_settings`].
-pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<RepositorySettings, Failure> {
+pub(crate) fn settings_of(
+    files: Vec<SourceFile>,
+    revision: &Revision,
+) -> Result<RepositorySettings, Failure> {
     let mut all = RepositorySettings::default();
     for file in files {
         let directory = file

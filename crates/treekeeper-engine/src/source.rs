@@ -390,7 +390,7 @@ impl RepositorySource {
     ///
     /// # Errors
     /// Fails if git does.
-    pub fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, Failure> {
+    pub(crate) fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, Failure> {
         self.mirror_with(commit)?.first_parent(commit).map_err(failure)
     }
 
@@ -399,7 +399,11 @@ impl RepositorySource {
     ///
     /// # Errors
     /// Fails if the mirror cannot be opened.
-    pub fn edited_files(&mut self, old: &Revision, new: &Revision) -> Result<Option<Vec<String>>, Failure> {
+    pub(crate) fn edited_files(
+        &mut self,
+        old: &Revision,
+        new: &Revision,
+    ) -> Result<Option<Vec<String>>, Failure> {
         let mirror = self.mirror_with(new)?;
         let changes = mirror
             .changes(old, new)

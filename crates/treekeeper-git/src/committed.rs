@@ -65,7 +65,7 @@ impl Committed {
     ///
     /// # Errors
     /// A filter or git has failed.
-    pub fn filtered(&self, file: &Path) -> Result<Option<Vec<u8>>, GitError> {
+    pub(crate) fn filtered(&self, file: &Path) -> Result<Option<Vec<u8>>, GitError> {
         if self.filtered.is_empty() || !self.filtered.contains(&place(file)) {
             return Ok(None);
         }

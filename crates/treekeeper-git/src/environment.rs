@@ -65,7 +65,7 @@ type Variables = BTreeMap<OsString, OsString>;
 
 impl Environment {
     /// Returns this process's variables.
-    pub fn inherited() -> Environment {
+    pub(crate) fn inherited() -> Environment {
         Environment::from_iter(std::env::vars_os())
     }
 

@@ -9,7 +9,7 @@ use sha2::Sha256;
 
 /// The id of an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ObjectId {
+pub(crate) struct ObjectId {
     hash: [u8; 32],
     /// 20 or 32 bytes; 0 for a file outside any repository.
     length: u8,

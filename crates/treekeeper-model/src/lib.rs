@@ -49,8 +49,7 @@ pub use values::codec::verbatim::{
     KeyOrder, has_defined_data, is_of_zc_zk, merged_bytes, survives_as_properties, written_over,
 };
 pub use values::codec::{
-    EncodeError, JSON_DEPTH_MAX, decode, decode_verbatim, encode, encode_entries, json_value,
-    json_value_verbatim, write_json,
+    EncodeError, decode, decode_verbatim, encode, encode_entries, json_value, json_value_verbatim, write_json,
 };
 pub use values::data::{NodeData, Properties};
 pub use values::json_layout;

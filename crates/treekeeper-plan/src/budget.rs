@@ -14,7 +14,7 @@ use super::property::removed;
 use crate::Change;
 
 /// The number of losses per top-level znode that is allowed at any percentage: small trees change as a whole.
-pub const ROOT_LOSSES_FREE: usize = 20;
+pub(crate) const ROOT_LOSSES_FREE: usize = 20;
 /// The maximum number of top-level znodes that a refusal lists.
 const ROOTS_LISTED_MAX: usize = 20;
 

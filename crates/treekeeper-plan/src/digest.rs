@@ -1,4 +1,4 @@
-//! Digests that identify a plan, or the plan that would undo it, for comparison.
+//! The digest that identifies the plan that would undo a plan.
 //!
 //! A digest is the SHA-256 of one JSON line per znode, sorted by path: the action, the path, and the resulting
 //! properties. It covers neither the data versions that the plan was made against nor the order of the changes. Values
@@ -10,16 +10,6 @@ use treekeeper_secrets::MASK;
 
 use super::json::{string, text, write_value};
 use super::{Change, Plan, Secrets};
-
-/// Returns the digest of a plan, in hexadecimal digits.
-pub fn digest(plan: &Plan, secrets: Secrets<'_>) -> String {
-    let lines = sorted(plan).into_iter().map(|change| match change {
-        Change::Create { path, data } => ("create", path, Some(&data[..])),
-        Change::Set { path, data, .. } => ("set", path, Some(&data[..])),
-        Change::Delete { path, .. } => ("delete", path, None),
-    });
-    hashed(plan, lines, secrets)
-}
 
 /// Returns the digest of the plan that would undo `plan`, which was made against `live`.
 pub fn inverse_digest(plan: &Plan, live: &LiveTree, secrets: Secrets<'_>) -> String {
@@ -85,6 +75,16 @@ mod tests {
     use treekeeper_secrets::SecretNames;
 
     use super::*;
+
+    /// Returns the digest of a plan, in hexadecimal digits.
+    fn digest(plan: &Plan, secrets: Secrets<'_>) -> String {
+        let lines = sorted(plan).into_iter().map(|change| match change {
+            Change::Create { path, data } => ("create", path, Some(&data[..])),
+            Change::Set { path, data, .. } => ("set", path, Some(&data[..])),
+            Change::Delete { path, .. } => ("delete", path, None),
+        });
+        hashed(plan, lines, secrets)
+    }
 
     fn path(text: &str) -> ZnodePath {
         ZnodePath::parse(text).unwrap()

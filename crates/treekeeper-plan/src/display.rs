@@ -182,7 +182,7 @@ pub fn conflict_texts(plan: &Plan) -> impl Iterator<Item = String> {
 }
 
 /// Returns a message that names a protected znode and the reason for its protection.
-pub fn protected_text(protected: &Protected) -> String {
+pub(crate) fn protected_text(protected: &Protected) -> String {
     let path = escaped(protected.path.as_str());
     let glob = escaped(protected.by.glob.as_str());
     format!(

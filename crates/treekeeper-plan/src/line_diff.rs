@@ -22,7 +22,7 @@ const EXAMPLES: usize = 3;
 
 /// The status of a line in a diff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub(crate) enum Sign {
     /// A context line: present in both texts, near a change.
     Same,
     Removed,
@@ -31,7 +31,7 @@ pub enum Sign {
 
 /// A line near a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiffLine {
+pub(crate) struct DiffLine {
     pub sign: Sign,
     /// The line number, from 1: in the old text for a removed line, otherwise in the new text.
     pub number: usize,
@@ -42,7 +42,7 @@ pub struct DiffLine {
 
 /// The rule for comparing lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Equality {
+pub(crate) enum Equality {
     Exact,
     /// Whitespace is ignored everywhere in the line.
     WithoutBlanks,
@@ -50,7 +50,7 @@ pub enum Equality {
 
 /// The differences between two texts.
 #[derive(Clone, Debug, Default)]
-pub struct LineDiff {
+pub(crate) struct LineDiff {
     /// The changed lines and their context lines.
     pub lines: Vec<DiffLine>,
     /// The number of lines that differ only in whitespace.
@@ -60,7 +60,7 @@ pub struct LineDiff {
 }
 
 /// A text split into lines, with secrets masked and line endings recorded separately.
-pub struct MaskedText {
+pub(crate) struct MaskedText {
     /// The lines with their numbers, from 1.
     pub lines: Vec<NumberedLine>,
     /// The secrets that were masked.
@@ -94,7 +94,7 @@ impl MaskedText {
 }
 
 /// Returns the lines that differ, and up to `context` equal lines around each change.
-pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context: usize) -> LineDiff {
+pub(crate) fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context: usize) -> LineDiff {
     let old = &old.lines;
     let new = &new.lines;
     let mut keys = HashMap::new();
@@ -140,7 +140,7 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
 }
 
 /// Returns whether a removed line and an added line differ only in whitespace.
-pub fn has_changed_blanks(lines: &[DiffLine]) -> bool {
+pub(crate) fn has_changed_blanks(lines: &[DiffLine]) -> bool {
     let with = |sign| lines.iter().filter(move |line| line.sign == sign);
     let removed: HashMap<Cow<'_, str>, &str> = with(Sign::Removed)
         .map(|line| (without_blanks(&line.text), line.text.as_str()))
@@ -152,7 +152,7 @@ pub fn has_changed_blanks(lines: &[DiffLine]) -> bool {
 }
 
 /// Returns how many bytes two texts have in common at their beginnings and ends.
-pub fn common_bytes(one: &[u8], other: &[u8]) -> usize {
+pub(crate) fn common_bytes(one: &[u8], other: &[u8]) -> usize {
     let same = |(one, other): &(&u8, &u8)| one == other;
     let before = one.iter().zip(other).take_while(same).count();
     let backwards = one[before..].iter().rev().zip(other[before..].iter().rev());

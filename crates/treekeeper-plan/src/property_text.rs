@@ -39,7 +39,7 @@ const PAIR_MAX: usize = 120;
 
 /// The options for formatting values.
 #[derive(Clone, Copy, Debug)]
-pub struct PropertyView<'a> {
+pub(crate) struct PropertyView<'a> {
     pub secrets: Secrets<'a>,
     /// The maximum number of characters shown of a value; `None` shows the whole value.
     pub width: Option<usize>,
@@ -49,7 +49,7 @@ pub struct PropertyView<'a> {
 
 /// One line of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PropertyLine {
+pub(crate) enum PropertyLine {
     Added(String),
     Removed(String),
     Changed(String),

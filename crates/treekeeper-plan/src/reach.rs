@@ -4,7 +4,7 @@ use treekeeper_model::RootScope;
 
 /// The way in which the files manage a znode that both trees have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ManagedAs {
+pub(crate) enum ManagedAs {
     /// The znode is in tree files: its data are properties.
     Files(RootScope),
     /// The znode is in a mount: its data are bytes.

@@ -72,7 +72,7 @@ impl Process {
     ///
     /// # Errors
     /// See [`Process::spawn`].
-    pub fn spawn_merged(mut command: Command, input: Vec<u8>) -> io::Result<Process> {
+    pub(crate) fn spawn_merged(mut command: Command, input: Vec<u8>) -> io::Result<Process> {
         let (reader, writer) = io::pipe()?;
         command.stdout(writer.try_clone()?).stderr(writer);
         let mut process = Process::spawn(command, input)?;
@@ -86,7 +86,7 @@ impl Process {
     }
 
     /// Counts the process as running until its standard output is closed, so that no output is lost.
-    pub fn awaiting_stdout(self) -> Process {
+    pub(crate) fn awaiting_stdout(self) -> Process {
         Process {
             awaits_stdout: true,
             ..self

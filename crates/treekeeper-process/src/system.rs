@@ -198,14 +198,14 @@ pub fn punch_hole(_file: &File, _bytes: u64) -> io::Result<()> {
 
 /// Gives a pipe the largest size for unprivileged users, so that both ends wait less for each other.
 #[cfg(target_os = "linux")]
-pub fn enlarge_pipe(pipe: &ChildStdout) {
+pub(crate) fn enlarge_pipe(pipe: &ChildStdout) {
     // If refused, the pipe keeps its size.
     let _ = rustix::pipe::fcntl_setpipe_size(pipe, 1 << 20);
 }
 
 /// Does nothing, because only Linux can resize a pipe.
 #[cfg(not(target_os = "linux"))]
-pub fn enlarge_pipe(_pipe: &ChildStdout) {}
+pub(crate) fn enlarge_pipe(_pipe: &ChildStdout) {}
 
 fn printed(program: &str, arguments: &[&str]) -> Option<String> {
     let mut command = Command::new(program);

@@ -54,7 +54,7 @@ impl Calendar {
     }
 
     /// Returns the freeze that includes this moment.
-    pub fn freeze_at(&self, at: Timestamp) -> Option<&Freeze> {
+    pub(crate) fn freeze_at(&self, at: Timestamp) -> Option<&Freeze> {
         self.freezes
             .iter()
             .find(|freeze| (freeze.from..freeze.until).contains(&at))

@@ -281,7 +281,7 @@ impl Verdict {
     }
 
     /// Returns whether the commit is watched, and was deployed by a sync while the ledger existed.
-    pub fn is_new_deployment(&self) -> bool {
+    pub(crate) fn is_new_deployment(&self) -> bool {
         self.state == VerdictState::Watching && !self.watch.only_reports
     }
 

@@ -70,7 +70,7 @@ impl Wait {
     }
 
     /// Returns whether this wait is a normal part of promotion, so that no alert is due.
-    pub fn is_ordinary(&self) -> bool {
+    pub(crate) fn is_ordinary(&self) -> bool {
         self.is_of_stage() && !matches!(self, Wait::Witnesses { .. } | Wait::UnreadStops { .. })
     }
 

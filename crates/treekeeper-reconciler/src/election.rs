@@ -15,23 +15,23 @@ pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 const DIGITS: usize = 10;
 
 /// Returns the name of a session's candidate, without the sequence number.
-pub fn candidate(session: i64) -> String {
+pub(crate) fn candidate(session: i64) -> String {
     format!("{session:016x}-")
 }
 
 /// Returns whether a candidate's data name this release.
-pub fn is_of_this_release(data: &[u8]) -> bool {
+pub(crate) fn is_of_this_release(data: &[u8]) -> bool {
     serde_json::from_slice::<Value>(data).is_ok_and(|candidate| candidate["release"] == RELEASE)
 }
 
 /// Returns the first of these candidates.
-pub fn first(names: &[String]) -> Option<&str> {
+pub(crate) fn first(names: &[String]) -> Option<&str> {
     let numbered = names.iter().filter_map(|name| Some((number(name)?, name)));
     numbered.min().map(|(_, name)| name.as_str())
 }
 
 /// Returns the role of a session; `None` if it has no candidate.
-pub fn role(names: &[String], session: i64) -> Option<Role> {
+pub(crate) fn role(names: &[String], session: i64) -> Option<Role> {
     let own = candidate(session);
     let is_own = |name: &&str| name.starts_with(&own);
     // A lost reply may have left a second candidate. All candidates of a session count as one.

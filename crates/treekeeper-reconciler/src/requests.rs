@@ -15,7 +15,7 @@ pub const REQUESTS_MAX: usize = 100;
 const AGE_MAX_MS: i64 = 10 * 60 * 1_000;
 
 /// The name of the request to poll the branch.
-pub const POLL: &str = "look";
+pub(crate) const POLL: &str = "look";
 /// The name of the request to abort the running operation. The name is enough, so the leader can abort without a read.
 pub const ABORT: &str = "abort";
 /// The prefix of an action's znode name. The action's id follows it.

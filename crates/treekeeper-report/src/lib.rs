@@ -24,7 +24,8 @@ use jiff::Timestamp;
 pub use checks::{
     acl_rules, capture, collections, diagnostics, enforcement, exposure, files, findings, hardening, sarif,
 };
-pub use cluster::{activity, base, blame, history, hosts, lock, reading, snapshot, times, znode};
+use cluster::times;
+pub use cluster::{activity, base, blame, history, hosts, lock, reading, snapshot, znode};
 pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, problem, summary};
 pub use output::line::{Line, Word};
 pub use output::{hint, line, page, reply, shapes};

@@ -39,7 +39,7 @@ const QUERY_KEYS: [&str; 7] = [
 ];
 
 /// Adds the values in `text` whose keys look secret.
-pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
+pub(crate) fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
     // Fast path for nearly every text.
     if extra.names.is_empty() && !may_hold_keys(text.as_bytes()) {
         return;

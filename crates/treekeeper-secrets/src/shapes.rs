@@ -112,7 +112,7 @@ static STARTS: [u128; 128] = {
 };
 
 /// Adds the ranges of the secrets in `text` to `found`.
-pub fn find(text: &str, found: &mut Vec<Range<usize>>) {
+pub(crate) fn find(text: &str, found: &mut Vec<Range<usize>>) {
     // Most texts are short, and have neither the capitals that keys begin with nor an `@`.
     if memchr3(b'B', b'P', b'@', text.as_bytes()).is_some() {
         pem(text.as_bytes(), found);

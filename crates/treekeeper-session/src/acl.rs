@@ -43,7 +43,7 @@ impl NewAcl {
 
     /// Returns whether treekeeper may write the znodes that it creates. An explicit ACL must grant that to anyone or to
     /// the session's identity, whose user name `is_us` recognizes.
-    pub fn includes_us(&self, is_authenticated: bool, is_us: impl Fn(&str) -> bool) -> bool {
+    pub(crate) fn includes_us(&self, is_authenticated: bool, is_us: impl Fn(&str) -> bool) -> bool {
         let NewAcl::Given(acls) = self else {
             return true;
         };

@@ -261,7 +261,7 @@ impl ZkError {
 }
 
 /// Returns `action path` for an error message: safe to print, and cut if the path is very long.
-pub fn about(action: &str, path: &str) -> String {
+pub(crate) fn about(action: &str, path: &str) -> String {
     const CHARACTERS_MAX: usize = 200;
     let shown: String = path.chars().take(CHARACTERS_MAX).collect();
     let rest = if shown.len() < path.len() { "..." } else { "" };
@@ -287,7 +287,7 @@ impl From<ZkError> for Failure {
 }
 
 /// Returns the planner's term for a server's refusal of one operation.
-pub fn op_fault(error: &Error) -> OpFault {
+pub(crate) fn op_fault(error: &Error) -> OpFault {
     match error {
         Error::Server(ErrorCode::NoNode) => OpFault::NoNode,
         Error::Server(ErrorCode::NodeExists) => OpFault::NodeExists,

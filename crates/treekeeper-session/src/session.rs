@@ -180,7 +180,7 @@ impl Session {
     }
 
     /// Waits until a lost connection is restored, or the session has ended; warns of a long outage.
-    pub async fn reconnected(&self) {
+    pub(crate) async fn reconnected(&self) {
         let warning = async {
             self.client.disconnected().await;
             tokio::time::sleep(QUIET_MAX).await;

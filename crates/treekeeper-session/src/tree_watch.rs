@@ -24,7 +24,7 @@ const REPORTS_MAX: usize = 50_000;
 
 /// The paths that were written since the reports were last taken.
 #[derive(Debug, Default)]
-pub struct Reports {
+pub(crate) struct Reports {
     pub paths: BTreeSet<ZnodePath>,
     /// Whether reports are missing: the connection broke, or there were too many.
     pub are_lost: bool,
@@ -39,7 +39,7 @@ impl Reports {
 
 /// A set of subtree watches, which end when it is dropped.
 #[derive(Default)]
-pub struct TreeWatch {
+pub(crate) struct TreeWatch {
     /// The requested subtrees.
     roots: Subtrees,
     /// The subtrees that the servers watch.

@@ -213,7 +213,7 @@ impl Collection {
 
 impl Replica {
     /// Returns whether the replica serves requests, or may.
-    pub fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.is_live && self.state.as_deref().is_none_or(|state| state == "active")
     }
 }

@@ -55,7 +55,7 @@ impl<'a> SolrConfig<'a> {
     }
 
     /// Returns the schema that Solr reads; `None` if that is uncertain, or if Solr has yet to convert it.
-    pub fn schema_in_use(&self) -> Option<&str> {
+    pub(crate) fn schema_in_use(&self) -> Option<&str> {
         if !self.has_known_schema_factory() {
             return None;
         }
@@ -63,7 +63,7 @@ impl<'a> SolrConfig<'a> {
     }
 
     /// Returns whether no `${property}`, custom class or unknown part can select another schema.
-    pub fn has_known_schema_factory(&self) -> bool {
+    pub(crate) fn has_known_schema_factory(&self) -> bool {
         let Some(factory) = self.enabled("schemaFactory").next() else {
             return self.xml.gaps.is_empty();
         };
@@ -87,7 +87,7 @@ impl<'a> SolrConfig<'a> {
     }
 
     /// Returns whether Solr converts `schema.xml` to a managed schema when it first loads the configset.
-    pub fn converts_schema(&self) -> bool {
+    pub(crate) fn converts_schema(&self) -> bool {
         let is_managed = match self.enabled("schemaFactory").next() {
             Some(factory) => factory.class() == "ManagedIndexSchemaFactory",
             None => self.xml.root.is_some() && self.xml.gaps.is_empty(),
@@ -96,7 +96,7 @@ impl<'a> SolrConfig<'a> {
     }
 
     /// Returns the other schemas, which a core can name without ZooKeeper showing it.
-    pub fn other_schemas(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn other_schemas(&self) -> impl Iterator<Item = &str> {
         let main = self.schema_file();
         let is_certain = self.schema_in_use().is_some();
         let is_named = self.classic_schema != CLASSIC_SCHEMA;
@@ -127,12 +127,12 @@ impl<'a> SolrConfig<'a> {
     }
 
     /// Returns all elements.
-    pub fn elements(&self) -> impl Iterator<Item = &'a Element> {
+    pub(crate) fn elements(&self) -> impl Iterator<Item = &'a Element> {
         self.parts.iter().flat_map(|part| part.descendants())
     }
 
     /// Returns the elements with this name that are not disabled.
-    pub fn enabled(&self, name: &'static str) -> impl Iterator<Item = &'a Element> {
+    pub(crate) fn enabled(&self, name: &'static str) -> impl Iterator<Item = &'a Element> {
         self.elements()
             .filter(move |element| element.name == name && element.is_enabled())
     }

@@ -63,7 +63,7 @@ pub struct BrokenConfigset {
 }
 
 /// Returns the znodes of `plan` that may be configsets with changed files.
-pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
+pub(crate) fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
     // Group the changes of `.../configs/NAME/FILE` by configset. Solr's chroot can be at any depth.
     let mut found: BTreeMap<ZnodePath, BTreeMap<&str, &Change>> = BTreeMap::new();
     for change in &plan.changes {

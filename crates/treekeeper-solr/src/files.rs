@@ -51,7 +51,7 @@ impl<'a> Files<'a> {
     }
 
     /// Returns the essential file that the plan deletes, under a standard name or one that a collection gives.
-    pub fn loss(&self) -> Option<EssentialFile> {
+    pub(crate) fn loss(&self) -> Option<EssentialFile> {
         let is_lost = |file: &str| self.before(file).is_some() && self.after(file).is_none();
         let of_own = |own: &OwnFiles| {
             if own.config.as_deref().is_some_and(is_lost) {
@@ -81,7 +81,7 @@ impl<'a> Files<'a> {
     }
 
     /// Returns the files that a file includes at any depth; `None` if they cannot all be known.
-    pub fn included_by(&self, top: &str) -> Option<BTreeSet<String>> {
+    pub(crate) fn included_by(&self, top: &str) -> Option<BTreeSet<String>> {
         let xml = self.planned.xml(top);
         let is_unread = |file: &String| self.before(file).is_some_and(LiveNode::is_unread);
         if xml.may_include_more || xml.files.iter().any(is_unread) {
@@ -175,7 +175,7 @@ impl<'a> Files<'a> {
     }
 
     /// Returns whether the plan reverts Solr's conversion of `schema.xml`.
-    pub fn reverts_conversion(&self) -> bool {
+    pub(crate) fn reverts_conversion(&self) -> bool {
         let original = self.before("schema.xml.bak").or(self.before(CLASSIC_SCHEMA));
         original.is_some() && self.conversion_warning().is_some()
     }

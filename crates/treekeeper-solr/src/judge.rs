@@ -11,7 +11,7 @@ use super::response::Reloaded;
 
 /// Everything that is known about the reload of a collection.
 #[derive(Clone, Debug)]
-pub struct Evidence<'a> {
+pub(crate) struct Evidence<'a> {
     pub collection: Collection,
     /// The cores that Solr could not load before the write.
     pub failed_before: &'a BTreeSet<String>,
@@ -37,7 +37,7 @@ pub struct Evidence<'a> {
 
 /// The result of the reload of a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Judgement {
+pub(crate) struct Judgement {
     /// `None` if it is read-only, or if all its replicas are on nodes that are not live.
     pub result: Option<StepResult>,
     /// The replicas that were not reloaded; safe to print.

@@ -34,7 +34,7 @@ impl Properties {
     }
 
     /// Replaces the properties in an element's attributes and text.
-    pub fn substitute(&self, element: &mut Element) {
+    pub(crate) fn substitute(&self, element: &mut Element) {
         let attributes = element
             .attributes
             .iter_mut()

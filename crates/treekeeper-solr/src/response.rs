@@ -76,17 +76,17 @@ impl Response {
     }
 
     /// Returns the message of an error.
-    pub fn error_message(&self) -> SolrMessage {
+    pub(crate) fn error_message(&self) -> SolrMessage {
         one_line(self.body["error"]["msg"].as_str().unwrap_or("see Solr's log"))
     }
 
     /// Returns whether an error has these words, in its message or in a cause.
-    pub fn mentions(&self, words: &str) -> bool {
+    pub(crate) fn mentions(&self, words: &str) -> bool {
         self.body["error"].to_string().contains(words)
     }
 
     /// Returns the cause that the first failed node gives.
-    pub fn first_failure(&self) -> Option<String> {
+    pub(crate) fn first_failure(&self) -> Option<String> {
         let failure = self.body["failure"].as_object()?.values().next()?;
         let cause = failure["response"]
             .as_str()
@@ -105,13 +105,13 @@ impl Response {
     }
 
     /// Returns whether Solr or a proxy gave up waiting for the request, which may still be running.
-    pub fn is_timeout(&self) -> bool {
+    pub(crate) fn is_timeout(&self) -> bool {
         let message = self.body["error"]["msg"].as_str().unwrap_or_default();
         matches!(self.status, 408 | 504) || message.contains("time out")
     }
 
     /// Returns whether the node that responded does not have the core of a request.
-    pub fn lacks_core(&self) -> bool {
+    pub(crate) fn lacks_core(&self) -> bool {
         self.body["error"]["msg"]
             .as_str()
             .is_some_and(|message| message.contains("No such core"))
@@ -176,7 +176,7 @@ impl Response {
 
     /// Returns the root cause in the stack trace of an error. Of nested messages it takes the outermost that quotes the
     /// innermost, since that one names the file or the field type.
-    pub fn root_cause(&self) -> Option<SolrMessage> {
+    pub(crate) fn root_cause(&self) -> Option<SolrMessage> {
         let error = &self.body["error"];
         let mut causes: Vec<&str> = match error["trace"].as_str() {
             Some(trace) => trace

@@ -61,7 +61,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
     }
 
     /// Returns why the other nodes were not checked; safe to print.
-    pub fn silent(&self) -> Vec<String> {
+    pub(crate) fn silent(&self) -> Vec<String> {
         self.silent.borrow().clone()
     }
 
@@ -69,7 +69,7 @@ impl<'a, N: Nodes, C: Configsets> ReloadRound<'a, N, C> {
     ///
     /// # Errors
     /// Fails if all nodes stop responding. The message is safe to print.
-    pub async fn reload_all<'r>(
+    pub(crate) async fn reload_all<'r>(
         &self,
         collections: &[(&Collection, &'r Reload)],
     ) -> Result<Vec<Evidence<'r>>, String> {

@@ -57,7 +57,7 @@ impl FileSet {
     }
 
     /// Returns the files of a configset in a commit.
-    pub fn of_desired(DesiredTree { tree, .. }: &DesiredTree, configset: &ZnodePath) -> FileSet {
+    pub(crate) fn of_desired(DesiredTree { tree, .. }: &DesiredTree, configset: &ZnodePath) -> FileSet {
         let ids = tree
             .find(configset)
             .into_iter()
@@ -80,7 +80,7 @@ impl FileSet {
 
 impl Xml {
     /// Returns all elements in document order.
-    pub fn elements(&self) -> impl Iterator<Item = &Element> {
+    pub(crate) fn elements(&self) -> impl Iterator<Item = &Element> {
         self.root.iter().flat_map(Element::descendants)
     }
 }
@@ -129,7 +129,7 @@ impl Element {
     }
 
     /// Returns whether two elements differ only in their formatting and their place.
-    pub fn means_the_same_as(&self, other: &Element) -> bool {
+    pub(crate) fn means_the_same_as(&self, other: &Element) -> bool {
         self.descendants().zip(other.descendants()).all(|(ours, theirs)| {
             ours.name == theirs.name
                 && ours.attributes == theirs.attributes
@@ -139,7 +139,7 @@ impl Element {
     }
 
     /// Returns whether Solr loads this plugin.
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.attribute("enable") != Some("false")
     }
 

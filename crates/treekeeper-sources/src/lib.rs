@@ -87,7 +87,7 @@ pub struct LayerLimits {
 
 impl LayerLimits {
     /// Returns the maximum size of a `leaves` file, whose parser needs many times as much memory.
-    pub fn leaves_file_bytes(&self) -> u64 {
+    pub(crate) fn leaves_file_bytes(&self) -> u64 {
         self.expanded_bytes / 16
     }
 }

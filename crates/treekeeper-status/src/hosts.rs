@@ -57,7 +57,7 @@ impl HostState {
 }
 
 /// Returns the hosts in the roster that are offline and not drained, sorted by name.
-pub fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
+pub(crate) fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
     cluster
         .missing_hosts()
         .map(|(name, entry)| MissingReport {

@@ -126,7 +126,7 @@ impl ReadingWithRecords {
     }
 
     /// Returns why the health is unknown, if any record is unreadable; safe to print.
-    pub fn fault_summary(&self) -> Option<String> {
+    pub(crate) fn fault_summary(&self) -> Option<String> {
         if let Some(fault) = self.cluster.state.fault().or(self.records.ledger.fault()) {
             return Some(fault.to_string());
         }

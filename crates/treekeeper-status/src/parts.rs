@@ -230,11 +230,6 @@ impl Health {
     pub fn text(&self) -> Phrase {
         joined(self.status.into_str(), &self.message)
     }
-
-    /// Returns whether the health needs an operator's attention.
-    pub fn is_bad(&self) -> bool {
-        !matches!(self.status, HealthState::Healthy | HealthState::Progressing)
-    }
 }
 
 fn joined(word: &str, message: &Phrase) -> Phrase {

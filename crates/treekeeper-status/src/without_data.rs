@@ -18,6 +18,7 @@ use crate::observation::ReadingWithRecords;
 
 /// The text in place of a cause.
 pub const WITHHELD: &str = "the cause is shown only with a token";
+/// The text in place of the output of a failed step.
 pub const STEP_FAILED: &str = "a reload or a command failed";
 
 impl ClusterStatus {

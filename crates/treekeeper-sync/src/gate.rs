@@ -32,7 +32,8 @@ use treekeeper_model::{
 
 use crate::action::Overrides;
 
-pub use admission::{Admission, PastSync, replaced_before_heal};
+pub(crate) use admission::replaced_before_heal;
+pub use admission::{Admission, PastSync};
 pub use blocker::Blocker;
 pub use conflicts::Conflicts;
 pub use convergence::{ConvergenceState, HostConvergence};
@@ -88,7 +89,7 @@ fn time(milliseconds: i64) -> Option<jiff::Timestamp> {
 
 /// Returns every reason why `target` may not be synced to the cluster as it was read at `now`, except ALL STOP and the
 /// delete budget.
-pub fn blockers(
+pub(crate) fn blockers(
     reading: &ClusterReading,
     target: &Target,
     policy: &Policy,
@@ -180,7 +181,7 @@ fn is_of(recorded: &Revision, target: &Target) -> bool {
 /// Returns a blocker if the deployed tree was read from its commits with other settings than this sync uses.
 ///
 /// Another repository is a blocker by itself, so its settings are not compared.
-pub fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocker> {
+pub(crate) fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocker> {
     let state = reading.state.state()?;
     let recorded = state.other_meaning(&target.meaning)?;
     let is_ours = state
@@ -194,7 +195,7 @@ pub fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocke
 }
 
 /// Returns a blocker if the configured lock would not exclude the previous syncers.
-pub fn other_lock(reading: &ClusterReading, policy: &Policy) -> Option<Blocker> {
+pub(crate) fn other_lock(reading: &ClusterReading, policy: &Policy) -> Option<Blocker> {
     let state = reading.state.state()?;
     let differs = state.lock != policy.lock && state.generation > 0 && !policy.overrides.adopt;
     differs.then_some(Blocker::OtherLock {
@@ -205,7 +206,7 @@ pub fn other_lock(reading: &ClusterReading, policy: &Policy) -> Option<Blocker> 
 
 /// Returns a blocker if the cluster's hosts are not at the configured znode. An adopting sync has read the configured
 /// znode.
-pub fn other_hosts(reading: &ClusterReading) -> Option<Blocker> {
+pub(crate) fn other_hosts(reading: &ClusterReading) -> Option<Blocker> {
     reading.other_hosts.clone().map(|ours| Blocker::OtherHosts {
         recorded: reading.hosts_path.clone(),
         ours,
@@ -216,7 +217,11 @@ pub fn other_hosts(reading: &ClusterReading) -> Option<Blocker> {
 /// state.
 ///
 /// Invalid globs in the state protect nothing; such a state is refused earlier.
-pub fn protections(configured: &[Glob], repository: &[Glob], reading: &ClusterReading) -> Vec<Protection> {
+pub(crate) fn protections(
+    configured: &[Glob],
+    repository: &[Glob],
+    reading: &ClusterReading,
+) -> Vec<Protection> {
     let remembered = reading.state.state().map(|state| state.protected.as_slice());
     let remembered: Vec<Glob> = remembered
         .unwrap_or_default()

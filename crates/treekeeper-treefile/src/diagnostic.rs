@@ -8,7 +8,8 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Affected, FileFinding, Fingerprint, SourceFile};
 
-pub use render::{Region, escape, shown_line};
+pub(crate) use render::shown_line;
+pub use render::{Region, escape};
 
 /// A span of a file, with a remark about it.
 #[derive(Clone, Debug)]

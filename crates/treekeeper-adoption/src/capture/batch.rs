@@ -109,7 +109,7 @@ impl Batch {
     }
 
     /// Returns the bytes of each edited file.
-    pub fn edited(&self) -> impl Iterator<Item = (&String, Vec<u8>)> {
+    pub(crate) fn edited(&self) -> impl Iterator<Item = (&String, Vec<u8>)> {
         self.texts.iter().filter_map(|(name, file)| {
             let splices = self.accepted.range((name.clone(), 0, 0, 0)..);
             let mut splices = splices.take_while(|(key, _)| key.0 == *name).peekable();

@@ -150,7 +150,7 @@ impl<'a> Editor<'a> {
     }
 
     /// Edits the files for all of these znodes that are independent of each other, and returns the others.
-    pub fn apply_together<'d>(
+    pub(crate) fn apply_together<'d>(
         &mut self,
         drift: &[&'d DriftedZnode],
         read_deployed: &mut ReadDeployed<'_>,
@@ -272,7 +272,7 @@ impl<'a> Editor<'a> {
 
     /// Checks that the last write, which removed an overridden definition, removed only deployed lines: no comparison
     /// of znodes shows that the user has changed such a definition.
-    pub fn check_hidden(&self, read_deployed: &mut ReadDeployed<'_>) -> Result<(), Reason> {
+    pub(crate) fn check_hidden(&self, read_deployed: &mut ReadDeployed<'_>) -> Result<(), Reason> {
         let Some((name, Some(before))) = self.replaced.last() else {
             return Ok(());
         };
@@ -302,7 +302,7 @@ impl<'a> Editor<'a> {
     }
 
     /// Returns the tree that the files evaluate to, if it equals the intended tree.
-    pub fn proved(&self) -> Result<DesiredTree, Reason> {
+    pub(crate) fn proved(&self) -> Result<DesiredTree, Reason> {
         let desired = self.copy.evaluate(&self.files).map_err(|found| {
             let message = found
                 .first()

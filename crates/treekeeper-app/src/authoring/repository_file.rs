@@ -48,7 +48,7 @@ impl RepositoryFile {
     }
 
     /// Returns the file with these additions; a missing file begins with `start`.
-    pub fn extended(&self, start: &str, additions: &Additions) -> Result<Vec<u8>, Problem> {
+    pub(crate) fn extended(&self, start: &str, additions: &Additions) -> Result<Vec<u8>, Problem> {
         let old = text_file::readable(self.bytes.as_deref().unwrap_or(start.as_bytes()));
         let (mark, text) = old.split_at(text_file::text_start(&old));
         let mut text = Text::new(String::from_utf8_lossy(text).into_owned());

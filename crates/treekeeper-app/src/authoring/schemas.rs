@@ -14,7 +14,7 @@ use treekeeper_treefile::Diagnostic;
 ///
 /// # Errors
 /// Returns diagnostics for schemas that can't be read or used.
-pub fn compile(
+pub(crate) fn compile(
     rules: Vec<(Rule, PathBuf)>,
     directory: &Path,
     limits: &ReadLimits,

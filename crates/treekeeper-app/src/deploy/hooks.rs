@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// Fails if a glob or duration is invalid, the program is missing, or `required` is set.
-pub fn before_sync(sections: &[HookKeys]) -> Result<Vec<Hook>, Problem> {
+pub(crate) fn before_sync(sections: &[HookKeys]) -> Result<Vec<Hook>, Problem> {
     if sections.iter().any(|keys| keys.required) {
         return Err(Problem::configuration(
             "the machine configuration: [[before_sync]]: `required` is valid only in [[after_sync]]",
@@ -34,7 +34,10 @@ pub fn before_sync(sections: &[HookKeys]) -> Result<Vec<Hook>, Problem> {
 ///
 /// # Errors
 /// Fails on the same invalid values as [`before_sync`], and if `paths` is missing.
-pub fn after_sync(sections: &[HookKeys], is_chosen: fn(&&HookKeys) -> bool) -> Result<Vec<Hook>, Problem> {
+pub(crate) fn after_sync(
+    sections: &[HookKeys],
+    is_chosen: fn(&&HookKeys) -> bool,
+) -> Result<Vec<Hook>, Problem> {
     sections
         .iter()
         .filter(is_chosen)

@@ -97,7 +97,7 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
 ///
 /// # Errors
 /// Fails if the connection strings differ.
-pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> {
+pub(crate) fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> {
     let theirs = &saved.zookeeper;
     let ours = &syncer.connection.connect;
     if theirs == ours {

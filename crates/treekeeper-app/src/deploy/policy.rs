@@ -137,7 +137,7 @@ impl SyncPolicy {
     }
 
     /// Makes edits and restores overwrite data without a backup.
-    pub fn decline_backups(&mut self) {
+    pub(crate) fn decline_backups(&mut self) {
         self.overrides.no_backup = true;
     }
 
@@ -170,7 +170,7 @@ impl SyncPolicy {
     }
 
     /// Returns the requested overrides together with the configured ones.
-    pub fn with_configured(&self, requested: &Overrides) -> Overrides {
+    pub(crate) fn with_configured(&self, requested: &Overrides) -> Overrides {
         self.overrides.union(requested)
     }
 
@@ -237,7 +237,7 @@ impl SyncPolicy {
     }
 
     /// Returns the policy of an edit, which may delete `allow_delete` znodes in any case.
-    pub fn of_edit(&self, allow_delete: Option<usize>) -> Policy {
+    pub(crate) fn of_edit(&self, allow_delete: Option<usize>) -> Policy {
         Policy {
             overrides: Overrides {
                 allow_delete,

@@ -11,7 +11,7 @@ use super::syncer::Syncer;
 
 /// Whether a restore writes the znodes or only plans that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RestoreMode {
+pub(crate) enum RestoreMode {
     Apply,
     DryRun,
 }
@@ -20,7 +20,11 @@ pub enum RestoreMode {
 ///
 /// # Errors
 /// Fails if the backup does not exist, lacks a path or is damaged, and on NoAuth or a lost session.
-pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> Result<Restore, Problem> {
+pub(crate) async fn originals(
+    session: &Session,
+    number: u64,
+    paths: &[ZnodePath],
+) -> Result<Restore, Problem> {
     let stored = zk::list_backups(session).await?.unwrap_or_default();
     let mut located = zk::read_index(session, &stored, number).await?;
     if located.is_empty() {
@@ -78,7 +82,7 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
 }
 
 /// Returns the job that restores the znodes, or only plans that.
-pub fn restore(syncer: &Syncer, restore: Restore, mode: RestoreMode) -> Job {
+pub(crate) fn restore(syncer: &Syncer, restore: Restore, mode: RestoreMode) -> Job {
     let edit = EditOptions {
         dry_run: mode == RestoreMode::DryRun,
         policy: syncer.policy.of_edit(None),

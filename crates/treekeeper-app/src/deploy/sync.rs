@@ -82,7 +82,7 @@ pub fn comparison(
 }
 
 /// Returns the job that reverts exactly this drift to the deployed commit.
-pub fn heal(
+pub(crate) fn heal(
     syncer: &Syncer,
     repository: &Repository,
     deployed: &Compared,
@@ -168,7 +168,7 @@ fn apply(
 }
 
 /// Plans against a snapshot, without ZooKeeper.
-pub fn plan_against(
+pub(crate) fn plan_against(
     syncer: &Syncer,
     repository: &Repository,
     snapshot: &Snapshot,

@@ -49,7 +49,7 @@ impl Syncer {
     }
 
     /// Returns the safeguards of the configuration, with the drift mode that a daemon's flag may have set.
-    pub fn safeguards(&self) -> Safeguards {
+    pub(crate) fn safeguards(&self) -> Safeguards {
         let mut safeguards = self.safeguards.clone();
         safeguards.list.extend(self.policy.drift_safeguard());
         safeguards.list.sort();
@@ -67,7 +67,7 @@ impl Syncer {
     }
 
     /// Records the receipt's generation, and adds a warning if the cluster was rewound since an earlier command.
-    pub fn remember(&self, receipt: &mut Receipt) {
+    pub(crate) fn remember(&self, receipt: &mut Receipt) {
         let is_sync = receipt.revision.is_some() && receipt.follow_up.sync_id.is_some();
         // A daemon on this machine may already have recorded the operation's own write.
         let origin = if receipt.generation >= Some(receipt.known_generation) {

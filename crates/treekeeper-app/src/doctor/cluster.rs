@@ -30,14 +30,14 @@ fn roots(count: usize) -> String {
 }
 
 /// Returns the top-level znodes that syncs write.
-pub fn managed(cluster: &ClusterReading) -> Vec<ZnodePath> {
+pub(crate) fn managed(cluster: &ClusterReading) -> Vec<ZnodePath> {
     let roots = cluster.state.state().map(|state| &*state.roots);
     let roots = roots.into_iter().flatten();
     roots.map(|root| ZnodePath::root().join(root)).collect()
 }
 
 /// Checks `/hosts` and the state node.
-pub fn state(cluster: &ClusterReading) -> Finding {
+pub(crate) fn state(cluster: &ClusterReading) -> Finding {
     if let Err(fault) = cluster.version() {
         return Finding::fail(
             "cluster",
@@ -96,7 +96,7 @@ pub fn state(cluster: &ClusterReading) -> Finding {
 }
 
 /// Reports a daemon that is down, or that may be.
-pub fn daemon(presence: DaemonPresence) -> Option<Finding> {
+pub(crate) fn daemon(presence: DaemonPresence) -> Option<Finding> {
     let fix = match presence {
         DaemonPresence::Down => DAEMON_DOWN_HINT,
         DaemonPresence::Unknown => "grant read permission to treekeeper's identity",
@@ -106,7 +106,7 @@ pub fn daemon(presence: DaemonPresence) -> Option<Finding> {
 }
 
 /// Reports that the cluster was rewound since an earlier command.
-pub fn rewound(text: String) -> Finding {
+pub(crate) fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
@@ -116,7 +116,7 @@ pub fn rewound(text: String) -> Finding {
 }
 
 /// Checks whether the ACLs grant every permission that a sync needs.
-pub fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Finding {
+pub(crate) fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Finding {
     if !reach.denied.is_empty() {
         return Finding::fail(
             "access",
@@ -141,7 +141,7 @@ pub fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Find
 }
 
 /// Reports the hosts and roster entries that are denied or damaged.
-pub fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
+pub(crate) fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
     let fix = if cluster.host_faults().iter().any(|fault| fault.is_denied()) {
         "grant read permission to treekeeper's identity"
     } else {
@@ -155,7 +155,7 @@ pub fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
 }
 
 /// Reports the znodes below the managed roots that this identity cannot read.
-pub fn unreadable_znodes(live: &LiveTree, scope: &Scope) -> Option<Finding> {
+pub(crate) fn unreadable_znodes(live: &LiveTree, scope: &Scope) -> Option<Finding> {
     let below = scope
         .subtrees
         .iter()
@@ -176,7 +176,7 @@ pub fn unreadable_znodes(live: &LiveTree, scope: &Scope) -> Option<Finding> {
 }
 
 /// Checks whether other clients may change the znodes that syncs write.
-pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
+pub(crate) fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
     if reach.open.is_empty() {
         return Finding::ok("open ACLs", "none");
     }
@@ -194,7 +194,7 @@ pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
 }
 
 /// Reports whether new znodes would be readable only by some identities.
-pub fn new_acls(found: Result<Vec<Restricted>, ZkError>) -> Finding {
+pub(crate) fn new_acls(found: Result<Vec<Restricted>, ZkError>) -> Finding {
     match found {
         Ok(found) if found.is_empty() => Finding::ok("new znodes", "readable and writable by anyone"),
         Ok(found) if found.iter().all(|acl| acl.readers.is_none()) => {
@@ -230,7 +230,7 @@ fn of_each(found: &[Restricted]) -> Vec<String> {
 }
 
 /// Checks for quotas on the managed znodes.
-pub fn quotas(found: Result<Vec<Quota>, ZkError>) -> Finding {
+pub(crate) fn quotas(found: Result<Vec<Quota>, ZkError>) -> Finding {
     match found {
         Ok(found) if found.is_empty() => Finding::ok("quotas", "none on managed top-level znodes"),
         Ok(found) => {
@@ -254,7 +254,7 @@ pub fn quotas(found: Result<Vec<Quota>, ZkError>) -> Finding {
 }
 
 /// Checks whether the configured lock is the one that earlier syncs used.
-pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
+pub(crate) fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
     match cluster.state.state() {
         Some(state) if state.generation > 0 && state.lock != ours => Finding::fail(
             "lock style",
@@ -277,7 +277,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
 }
 
 /// Checks whether other clients take a lock; `nodes` are the queues that exist.
-pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> Finding {
+pub(crate) fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> Finding {
     // Each lock style queues in its own directories, and excludes only clients that use one of them.
     let is_taken = |queue: &Queue| Queue::of(ours).contains(queue);
     let by_hand: Vec<String> = contenders

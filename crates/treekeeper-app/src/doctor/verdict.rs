@@ -18,13 +18,13 @@ const CLOCK_MAX_MS: i64 = 2_000;
 
 /// The program that the servers run, whose settings a fix must name.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Product {
+pub(crate) enum Product {
     ZooKeeper,
     Keeper,
 }
 
 /// Checks git's version.
-pub fn git(version: &str) -> Finding {
+pub(crate) fn git(version: &str) -> Finding {
     let mut numbers = version.split('.').map_while(|part| part.parse::<u32>().ok());
     match (numbers.next(), numbers.next()) {
         (Some(major), Some(minor)) if (major, minor) < GIT_MIN => Finding::fail(
@@ -37,7 +37,7 @@ pub fn git(version: &str) -> Finding {
 }
 
 /// Checks the release and the state that a server reports.
-pub fn server(address: &str, answer: &ServerAnswer, tls: bool, product: Product) -> Finding {
+pub(crate) fn server(address: &str, answer: &ServerAnswer, tls: bool, product: Product) -> Finding {
     let facts = match answer {
         ServerAnswer::Facts(facts) => facts,
         ServerAnswer::Silent => {
@@ -157,7 +157,7 @@ fn keeper_fault(release: (u32, u32)) -> Option<Fault> {
 }
 
 /// Checks the session timeout.
-pub fn session(took: Duration, requested: Duration, granted: Duration, product: Product) -> Finding {
+pub(crate) fn session(took: Duration, requested: Duration, granted: Duration, product: Product) -> Finding {
     let text = format!(
         "opened in {} with a timeout of {} s",
         brief_duration(took),
@@ -184,7 +184,7 @@ pub fn session(took: Duration, requested: Duration, granted: Duration, product: 
 }
 
 /// Checks the latency.
-pub fn round_trip(median: Duration) -> Finding {
+pub(crate) fn round_trip(median: Duration) -> Finding {
     if median > ROUND_TRIP_MAX {
         return Finding::warning(
             "round trip",
@@ -199,7 +199,7 @@ pub fn round_trip(median: Duration) -> Finding {
 }
 
 /// Checks which features the servers support.
-pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
+pub(crate) fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
     if watches == PersistentWatches::RefusedByManager {
         return Finding::warning(
             "features",
@@ -233,7 +233,7 @@ pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
 }
 
 /// Checks whether the largest transaction gets through.
-pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Product) -> Finding {
+pub(crate) fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Product) -> Finding {
     match taken {
         Ok(true) => Finding::ok(
             "request size",
@@ -262,7 +262,7 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Produ
 }
 
 /// Checks this machine's clock against the newest write, which cannot be in the future.
-pub fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
+pub(crate) fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
     let ahead = newest_ms.map(|newest| newest - now_ms);
     match ahead {
         Some(ahead) if ahead > CLOCK_MAX_MS => Finding::warning(
@@ -278,7 +278,7 @@ pub fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
 }
 
 /// Reports our identities as the server sees them, which is how ACLs must name them.
-pub fn identity(identities: Option<Vec<Identity>>) -> Finding {
+pub(crate) fn identity(identities: Option<Vec<Identity>>) -> Finding {
     let Some(identities) = identities else {
         return Finding::ok(
             "identity",

@@ -8,7 +8,7 @@ use treekeeper_model::remedy::Remedy;
 use treekeeper_model::{Failure, Problem};
 
 /// Replaces the hint of a failure by a repository file for `files`, if they have configsets or Spring files.
-pub fn suggest(failure: &mut Failure, files: &[String]) {
+pub(crate) fn suggest(failure: &mut Failure, files: &[String]) {
     // The user has then named the wrong directory, which the usual hint says.
     let is_ours_below = |file: &String| {
         let name = file.rsplit_once('/').unwrap_or_default().1;
@@ -27,7 +27,7 @@ pub fn suggest(failure: &mut Failure, files: &[String]) {
 }
 
 /// Like [`suggest`], for the files of a directory on disk.
-pub fn for_directory(problem: Problem, directory: &Path) -> Problem {
+pub(crate) fn for_directory(problem: Problem, directory: &Path) -> Problem {
     let mut failure = problem.failure().clone();
     suggest(&mut failure, &Vec::from_iter(Committed::of(directory).files));
     Problem::of(problem.kind, failure)

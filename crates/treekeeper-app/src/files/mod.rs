@@ -1,4 +1,4 @@
 //! Reads and writes the files of this machine.
 
-pub mod first_mounts;
+pub(crate) mod first_mounts;
 pub mod source_file;

@@ -36,7 +36,7 @@ const PROPERTIES_MAX: usize = 1_000;
 ///
 /// # Errors
 /// Fails if the files cannot be read or are invalid, or if the znode or property is neither in the files nor live.
-pub fn blame(
+pub(crate) fn blame(
     input: &BlameInput,
     source: RepositorySource,
     key: Option<&str>,

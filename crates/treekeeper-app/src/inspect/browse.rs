@@ -61,7 +61,11 @@ pub struct ZnodeDetails {
 ///
 /// # Errors
 /// Fails if the znode does not exist, and on NoAuth or a lost session.
-pub async fn znode(session: &Session, path: &ZnodePath, trees: &TreeReader) -> Result<ZnodeDetails, Problem> {
+pub(crate) async fn znode(
+    session: &Session,
+    path: &ZnodePath,
+    trees: &TreeReader,
+) -> Result<ZnodeDetails, Problem> {
     let found = zk::read_znode(session, path).await?;
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
@@ -114,7 +118,7 @@ pub async fn znode(session: &Session, path: &ZnodePath, trees: &TreeReader) -> R
 ///
 /// # Errors
 /// Fails if the znode does not exist, and on NoAuth or a lost session.
-pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<LevelReport, Problem> {
+pub(crate) async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<LevelReport, Problem> {
     let found = zk::children_around(session, path, after, 0, CHILDREN_MAX).await?;
     described(session, path, found).await
 }
@@ -123,7 +127,7 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
 ///
 /// # Errors
 /// Fails if its parent does not exist, and on NoAuth or a lost session.
-pub async fn siblings(session: &Session, path: &ZnodePath) -> Result<LevelReport, Problem> {
+pub(crate) async fn siblings(session: &Session, path: &ZnodePath) -> Result<LevelReport, Problem> {
     let parent = path.parent().unwrap_or_else(ZnodePath::root);
     let found = zk::children_around(session, &parent, path.name(), SIBLINGS_MAX + 1, SIBLINGS_MAX).await?;
     described(session, &parent, found).await
@@ -156,7 +160,7 @@ async fn described(session: &Session, path: &ZnodePath, found: Children) -> Resu
 ///
 /// # Errors
 /// Fails if the session is lost.
-pub async fn values(
+pub(crate) async fn values(
     session: &Session,
     paths: &[ZnodePath],
     trees: &TreeReader,
@@ -176,7 +180,7 @@ pub async fn values(
 ///
 /// # Errors
 /// Fails if the session is lost.
-pub async fn collections(session: &Session) -> Result<Vec<(ZnodePath, SolrCloud)>, Problem> {
+pub(crate) async fn collections(session: &Session) -> Result<Vec<(ZnodePath, SolrCloud)>, Problem> {
     let cluster = zk::read_cluster(session, Depth::Versions).await?;
     let managed = cluster.state.state().map(|state| &*state.roots);
     let mut candidates = BTreeSet::new();

@@ -22,7 +22,7 @@ use crate::repository::Repository;
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
+pub(crate) async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     Ok(read(session).await?.0)
 }
 
@@ -98,7 +98,7 @@ async fn stored(session: &Session) -> Result<BTreeSet<PartName>, Problem> {
 
 /// A deployment, and the records that its changes are read with.
 #[derive(Clone, Debug)]
-pub struct SelectedDeployment {
+pub(crate) struct SelectedDeployment {
     pub deployment: KnownDeployment,
     /// `None` if the entry is not a deployment.
     commit: Option<Revision>,
@@ -110,7 +110,7 @@ pub struct SelectedDeployment {
 ///
 /// # Errors
 /// Fails if no readable entry has that number, and on NoAuth or a lost session.
-pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment, Problem> {
+pub(crate) async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment, Problem> {
     let (mut report, recorded) = read(session).await?;
     let deployment = report.known_mut().find(|known| known.number == number).cloned();
     let mut chosen = deployment.and_then(|it| choose(it, &recorded)).ok_or_else(|| {
@@ -161,7 +161,7 @@ fn choose(mut deployment: KnownDeployment, recorded: &[HistoryRecord]) -> Option
 ///
 /// # Errors
 /// Fails if a commit is not in the repository, or its files have errors.
-pub fn changes(
+pub(crate) fn changes(
     chosen: &mut SelectedDeployment,
     repository: &Repository,
     rules: &Rules,
@@ -183,7 +183,7 @@ pub fn changes(
 
 /// Lists the commits of a deployment, or those that a rollback undid, and returns the older and the newer end of
 /// their range. Does nothing if the mirror lacks one.
-pub fn list_commits(
+pub(crate) fn list_commits(
     deployment: &mut KnownDeployment,
     repository: &Repository,
     listed_max: usize,
@@ -208,7 +208,7 @@ pub fn list_commits(
 }
 
 /// Adds the znodes of each commit to a deployment's list, as far as they could be attributed.
-pub fn attribute(deployment: &mut KnownDeployment, change: FailedChange) {
+pub(crate) fn attribute(deployment: &mut KnownDeployment, change: FailedChange) {
     let Some(changes) = change.changes else {
         return;
     };
@@ -239,7 +239,7 @@ pub fn attribute(deployment: &mut KnownDeployment, change: FailedChange) {
 
 /// The records of a cluster that are needed to show its commits as it has deployed them.
 #[derive(Clone, Debug)]
-pub struct CommitRecords {
+pub(crate) struct CommitRecords {
     /// The readable history entries, which name each commit's directory.
     history: Vec<Entry>,
     /// The znodes whose data are not shown.

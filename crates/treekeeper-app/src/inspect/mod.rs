@@ -4,13 +4,13 @@
 //! hash of a digest in a backup, which is never shown.
 
 pub mod acls;
-pub mod blame;
+pub(crate) mod blame;
 pub(super) mod blame_input;
 pub mod browse;
-pub mod history;
+pub(crate) mod history;
 pub mod inventory;
 pub mod places;
-pub mod search;
+pub(crate) mod search;
 mod shown_data;
 pub mod trees;
 mod value_history;

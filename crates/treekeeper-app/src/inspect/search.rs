@@ -28,7 +28,11 @@ struct Pattern {
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn search(session: &Session, text: &str, trees: &TreeReader) -> Result<SearchReport, Problem> {
+pub(crate) async fn search(
+    session: &Session,
+    text: &str,
+    trees: &TreeReader,
+) -> Result<SearchReport, Problem> {
     let cluster = readable_cluster(session).await?;
     let roots = cluster.state.state().map(|state| &*state.roots);
     let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));

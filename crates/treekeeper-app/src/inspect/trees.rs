@@ -39,7 +39,7 @@ impl TreeReader {
     }
 
     /// Returns whether another reader gets the same tree from every commit.
-    pub fn has_same_trees(&self, other: &TreeReader) -> bool {
+    pub(crate) fn has_same_trees(&self, other: &TreeReader) -> bool {
         self.repository.is_shared_with(&other.repository)
     }
 
@@ -67,7 +67,7 @@ impl TreeReader {
     }
 
     /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.
-    pub async fn digests(self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
+    pub(crate) async fn digests(self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
         let digest = move |commit: Revision| {
             let tree = self
                 .tree(&commit)
@@ -97,13 +97,13 @@ impl TreeReader {
     }
 
     /// Returns the znodes that a commit's `ignore` entries name without a wildcard; `None` if the mirror lacks it.
-    pub async fn ignored_znodes(self, commit: Revision) -> Option<Vec<ZnodePath>> {
+    pub(crate) async fn ignored_znodes(self, commit: Revision) -> Option<Vec<ZnodePath>> {
         let tree = self.mirrored_tree(commit).await?;
         Some(Vec::from_iter(tree.ownership.ignored_znodes()))
     }
 
     /// Returns the tree of a commit; `None` if the mirror lacks the commit, or its files have errors.
-    pub async fn mirrored_tree(self, commit: Revision) -> Option<DesiredTree> {
+    pub(crate) async fn mirrored_tree(self, commit: Revision) -> Option<DesiredTree> {
         let read = move || {
             Ok(self
                 .repository
@@ -114,7 +114,7 @@ impl TreeReader {
     }
 
     /// Returns the tree that a cluster's znodes most likely have, if the mirror has it. It only speeds up a read.
-    pub async fn expected_tree(&self, cluster: &ClusterReading) -> Option<DesiredTree> {
+    pub(crate) async fn expected_tree(&self, cluster: &ClusterReading) -> Option<DesiredTree> {
         // Looking into a mirror that does not exist would clone it.
         if !self.repository.mirror().exists() {
             return None;
@@ -128,7 +128,7 @@ impl TreeReader {
     }
 
     /// Returns the ownership rules of a commit from the cache, without running git.
-    pub fn cached_ownership(&self, commit: &Revision) -> Option<Ownership> {
+    pub(crate) fn cached_ownership(&self, commit: &Revision) -> Option<Ownership> {
         self.repository.source(None).cached_ownership(commit, &self.rules)
     }
 
@@ -136,7 +136,7 @@ impl TreeReader {
     ///
     /// # Errors
     /// The commit itself cannot be read now.
-    pub async fn recurrence(
+    pub(crate) async fn recurrence(
         self,
         Comparison { commit, change }: Comparison,
     ) -> Result<Option<Recurrence>, Problem> {
@@ -154,7 +154,7 @@ impl TreeReader {
     ///
     /// # Errors
     /// The mirror cannot be read now.
-    pub async fn divergence(self, removed: Revision, tip: Revision) -> Result<Divergence, Problem> {
+    pub(crate) async fn divergence(self, removed: Revision, tip: Revision) -> Result<Divergence, Problem> {
         blocking(move || Ok(engine::divergence(self.repository.source(None), &removed, tip)?)).await
     }
 

@@ -2,7 +2,8 @@
 
 use treekeeper_controller::Runtime;
 use treekeeper_controller::store::audit::in_time;
-pub use treekeeper_controller::store::audit::{action, log, record, record_or_warn, record_unless_foreign};
+pub use treekeeper_controller::store::audit::record;
+pub(crate) use treekeeper_controller::store::audit::{action, log, record_or_warn, record_unless_foreign};
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_session::runtime::Tokio;
@@ -17,7 +18,7 @@ pub fn new_id() -> String {
 ///
 /// # Errors
 /// See [`record`].
-pub async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Result<(), Problem> {
+pub(crate) async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Result<(), Problem> {
     let session = in_time(&Tokio, Session::open(connection)).await?;
     let recorded = record_unless_foreign(&session, entry).await;
     session.close().await;

@@ -76,14 +76,14 @@ pub(crate) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn hosts(session: &Session, rules: &HostRules) -> Result<HostsReport, Problem> {
+pub(crate) async fn hosts(session: &Session, rules: &HostRules) -> Result<HostsReport, Problem> {
     let cluster = zk::read_cluster(session, Depth::Permitted).await?;
     let convergence = HostConvergence::of(&cluster, rules, Timestamp::now());
     Ok(HostsReport::of(&cluster, &convergence))
 }
 
 /// Adds to the report how many commits each host is behind, if the mirror has its version. The remote is not contacted.
-pub fn count_commits_behind(report: &mut HostsReport, repository: &Repository) {
+pub(crate) fn count_commits_behind(report: &mut HostsReport, repository: &Repository) {
     let Some(newest) = report.version.as_deref().and_then(Revision::parse) else {
         return;
     };
@@ -107,7 +107,7 @@ pub fn count_commits_behind(report: &mut HostsReport, repository: &Repository) {
 ///
 /// # Errors
 /// Fails if the host is not on the roster, and on NoAuth or a lost session.
-pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bool, Problem> {
+pub(crate) async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bool, Problem> {
     let at = utc(Timestamp::now());
     let drained = by.map(|by| Drained {
         by: by.to_owned(),
@@ -146,7 +146,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
 ///
 /// # Errors
 /// Fails if the host is online or not on the roster, and on NoAuth or a lost session.
-pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
+pub(crate) async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     check(host)?;
     if is_there(session, host).await? {
         let message = format!(
@@ -168,7 +168,7 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
 }
 
 /// Returns the message for a host that was drained, or put back into service if `end`.
-pub fn drained(DrainBody { host, end }: &DrainBody, changed: bool) -> String {
+pub(crate) fn drained(DrainBody { host, end }: &DrainBody, changed: bool) -> String {
     let state = match (end, changed) {
         (false, true) => "is drained: deployments do not wait for it while it is offline",
         (false, false) => "is already drained",
@@ -179,7 +179,7 @@ pub fn drained(DrainBody { host, end }: &DrainBody, changed: bool) -> String {
 }
 
 /// Returns the message for a host that was removed.
-pub fn removed(host: &str) -> String {
+pub(crate) fn removed(host: &str) -> String {
     format!("Removed host {} from the roster.", printable(host))
 }
 

@@ -35,7 +35,7 @@ const HOSTS_READ_MAX: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// Fails for any other text, because hosts would try to deploy it.
-pub async fn named_version(
+pub(crate) async fn named_version(
     connection: &Connection,
     version: String,
     repository: Option<&Repository>,
@@ -118,7 +118,7 @@ pub async fn named_version(
 /// write.
 ///
 /// If neither the stop nor the state names a version to resume, the newest commit of the history is used.
-pub async fn intervene(
+pub(crate) async fn intervene(
     connection: &mut Connection,
     command: Command,
     reviewed: Option<Reviewed>,
@@ -190,7 +190,7 @@ async fn is_sync_running(connection: &Connection) -> Result<bool, Problem> {
 }
 
 /// Returns false if a quick read shows that no host is online or on the roster.
-pub async fn may_have_hosts(connection: &Connection) -> bool {
+pub(crate) async fn may_have_hosts(connection: &Connection) -> bool {
     let read = tokio::time::timeout(
         HOSTS_READ_MAX,
         zk::read_cluster(connection.session(), Depth::HostRecords),
@@ -205,7 +205,7 @@ pub async fn may_have_hosts(connection: &Connection) -> bool {
 }
 
 /// Returns the warning for a pause of the hosts during an interrupted sync.
-pub async fn pause_warning(connection: &Connection) -> Option<Line> {
+pub(crate) async fn pause_warning(connection: &Connection) -> Option<Line> {
     let cluster = zk::read_cluster(connection.session(), Depth::Versions)
         .await
         .ok()?;
@@ -249,6 +249,6 @@ async fn once(connection: &mut Connection, intervention: Intervention, cancel: &
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn hosts(connection: &Connection) -> Result<ClusterReading, Failure> {
+pub(crate) async fn hosts(connection: &Connection) -> Result<ClusterReading, Failure> {
     Ok(zk::read_cluster(connection.session(), Depth::Hosts).await?)
 }

@@ -13,7 +13,7 @@ use treekeeper_session::{self as zk, CandidateRemoval, Session, SessionOptions};
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn show(
+pub(crate) async fn show(
     session: &Session,
     connection: &SessionOptions,
     lock: LockStyle,
@@ -34,7 +34,7 @@ async fn addresses(connection: &SessionOptions, contenders: &[Contender]) -> Add
 
 /// A candidate as a user names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CandidateName {
+pub(crate) struct CandidateName {
     /// `None` if only the name was given.
     queue: Option<Queue>,
     name: String,
@@ -90,7 +90,10 @@ impl CandidateName {
 ///
 /// # Errors
 /// Fails if the candidate does not exist or has changed, and on NoAuth or a lost session.
-pub async fn break_candidate(session: &Session, named: &CandidateName) -> Result<BreakReport, Problem> {
+pub(crate) async fn break_candidate(
+    session: &Session,
+    named: &CandidateName,
+) -> Result<BreakReport, Problem> {
     let all = zk::contenders(session, LockStyle::Both).await?;
     let candidate = find_candidate(&all, named)?;
     let role = role(candidate, &all);

@@ -3,11 +3,11 @@
 pub mod audit;
 pub mod create;
 pub mod harden;
-pub mod hosts;
-pub mod intervene;
-pub mod lock;
-pub mod pause;
+pub(crate) mod hosts;
+pub(crate) mod intervene;
+pub(crate) mod lock;
+pub(crate) mod pause;
 pub mod retire;
 pub mod status;
 
-pub use treekeeper_controller::store::ledger;
+pub(crate) use treekeeper_controller::store::ledger;

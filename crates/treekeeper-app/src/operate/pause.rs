@@ -1,6 +1,6 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
-pub use treekeeper_controller::store::pauses::update;
+pub(crate) use treekeeper_controller::store::pauses::update;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::pauses::{Hold, Pauses, RESUMED};
 use treekeeper_model::{NAMED_DETAILED_MAX, Phrase, Problem, counted, listed, utc};
@@ -11,7 +11,7 @@ use treekeeper_sync::operation::Timestamp;
 ///
 /// # Errors
 /// Fails if the pause is over and replaces none, if there are too many pauses, and on NoAuth or a lost session.
-pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
+pub(crate) async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = pause.at;
     // A time in the past may come from a slow clock, so the caller must learn that nothing was paused.
     let past = pause

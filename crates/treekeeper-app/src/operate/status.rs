@@ -12,7 +12,7 @@ use treekeeper_status::reading::AheadReport;
 use crate::repository::Repository;
 
 /// Returns how far the branch is ahead of the deployed commit, according to the last known tip of the remote.
-pub fn ahead(cluster: &ClusterReading, repository: &Repository) -> Option<AheadReport> {
+pub(crate) fn ahead(cluster: &ClusterReading, repository: &Repository) -> Option<AheadReport> {
     let ahead = repository.source(None).ahead(&cluster.deployed()?).ok()??;
     Some(AheadReport {
         commits: ahead.commits,

@@ -160,7 +160,7 @@ pub fn ruling(request: &CommitRequest, facts: &Facts) -> Result<LedgerChange, Pr
 }
 
 /// Returns the clusters that store the result of a request.
-pub fn concerned<'a>(
+pub(crate) fn concerned<'a>(
     request: &CommitRequest,
     facts: &'a Facts,
 ) -> impl Iterator<Item = &'a Member> + use<'a> {

@@ -29,7 +29,7 @@ const STAGE_POLL: Duration = Duration::from_secs(1);
 const DENIED_MAX: Duration = Duration::from_secs(10);
 
 /// The time beyond the health period for which hosts are awaited by default.
-pub const GRACE: Duration = Duration::from_secs(15 * 60);
+pub(crate) const GRACE: Duration = Duration::from_secs(15 * 60);
 
 /// The wait for one commit.
 pub struct Wait {
@@ -52,7 +52,7 @@ pub(crate) struct DeploymentState {
 
 impl Wait {
     /// Waits on a session of its own, and runs the health checks and their response unless a daemon does.
-    pub async fn here(
+    pub(crate) async fn here(
         &self,
         service: &impl Service<Connection = Connection, Runtime = Tokio>,
         cancel: &CancellationToken,

@@ -32,7 +32,7 @@ pub struct GenerationRecord {
 
 /// How a command has learned the generation of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GenerationOrigin {
+pub(crate) enum GenerationOrigin {
     /// The generation was not older than the record when the command began.
     Current,
     /// The command has only read the state, or made an edit.
@@ -70,7 +70,7 @@ impl GenerationRecord {
     }
 
     /// Gives the cluster of a `[clusters.NAME]` section its own file, since clusters sync at the same time.
-    pub fn of_section(mut self, name: Option<&str>) -> GenerationRecord {
+    pub(crate) fn of_section(mut self, name: Option<&str>) -> GenerationRecord {
         if let Some(name) = name {
             self.file.as_mut_os_string().push(format!(".{name}"));
         }
@@ -81,7 +81,7 @@ impl GenerationRecord {
     ///
     /// The warning repeats until a sync has succeeded, or the restore is answered. Without a usable file, no restore is
     /// noticed.
-    pub fn note_generation(&self, generation: u64, origin: GenerationOrigin) -> Option<String> {
+    pub(crate) fn note_generation(&self, generation: u64, origin: GenerationOrigin) -> Option<String> {
         let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
@@ -101,7 +101,7 @@ impl GenerationRecord {
 
     /// Returns the generations that this machine has seen. It forgets them first if a daemon has recorded a restore,
     /// or an operator has accepted the noticed one, since it last read the records.
-    pub fn seen_generations(&self, records: &Records) -> SeenGenerations {
+    pub(crate) fn seen_generations(&self, records: &Records) -> SeenGenerations {
         let rewind = records.rewind.known().ok().and_then(Option::as_ref);
         let answer = rewind
             .filter(|rewind| rewind.has_paused())
@@ -130,7 +130,7 @@ impl GenerationRecord {
     }
 
     /// Remembers a restore, so that a later sync or `resume --sync` on any machine accepts it.
-    pub fn notice_restore(&self, generation: u64, records: &Records) {
+    pub(crate) fn notice_restore(&self, generation: u64, records: &Records) {
         let resumes = records.pauses.partial().and_then(|pauses| pauses.resumes);
         self.update_restores(|restores| {
             restores.noticed = Some(NoticedRestore { generation, resumes });
@@ -139,7 +139,7 @@ impl GenerationRecord {
     }
 
     /// Forgets every generation but the first, so that the cluster's present one is no sign of a restore.
-    pub fn accept_restore(&self) {
+    pub(crate) fn accept_restore(&self) {
         if self.was_synced() {
             self.note_generation(1, GenerationOrigin::Synced);
         }
@@ -151,29 +151,29 @@ impl GenerationRecord {
     }
 
     /// Returns whether a sync of this cluster was seen before.
-    pub fn was_synced(&self) -> bool {
+    pub(crate) fn was_synced(&self) -> bool {
         self.last_generation() > 0
     }
 
     /// Returns the generation that was recorded last.
-    pub fn last_generation(&self) -> u64 {
+    pub(crate) fn last_generation(&self) -> u64 {
         read::<u64>(&self.file).remove(&self.cluster).unwrap_or(0)
     }
 
     /// Returns the state that a daemon has stored last.
-    pub fn last_state(&self) -> LastState {
+    pub(crate) fn last_state(&self) -> LastState {
         read(&self.daemon_file())
             .remove(&self.cluster)
             .unwrap_or_default()
     }
 
     /// Returns the states that a daemon has stored under any connection string.
-    pub fn all_last_states(&self) -> Vec<LastState> {
+    pub(crate) fn all_last_states(&self) -> Vec<LastState> {
         read(&self.daemon_file()).into_values().collect()
     }
 
     /// Stores a daemon's last state, so that a restart does not make it forget a stop or a pin.
-    pub fn store_last_state(&self, state: &LastState) {
+    pub(crate) fn store_last_state(&self, state: &LastState) {
         let mut all = read(&self.daemon_file());
         all.insert(self.cluster.clone(), state.clone());
         write(&self.daemon_file(), &all);

@@ -47,7 +47,7 @@ impl Repository {
     }
 
     /// Begins to fetch the branch for the next sync of this repository or of a clone of it.
-    pub fn fetching(self) -> Repository {
+    pub(crate) fn fetching(self) -> Repository {
         Repository {
             early: Arc::new(Mutex::new(Some(EarlyFetch::begin(&self.options)))),
             ..self
@@ -55,12 +55,12 @@ impl Repository {
     }
 
     /// Takes the fetch that [`Repository::fetching`] has begun.
-    pub fn take_fetch(&self) -> Option<EarlyFetch> {
+    pub(crate) fn take_fetch(&self) -> Option<EarlyFetch> {
         self.early.lock().ok()?.take()
     }
 
     /// Returns whether this machine decrypts files.
-    pub fn decrypts(&self) -> bool {
+    pub(crate) fn decrypts(&self) -> bool {
         !self.decrypters.is_empty()
     }
 
@@ -72,7 +72,7 @@ impl Repository {
     }
 
     /// Caches commits in `known`, which other clusters share.
-    pub fn sharing(self, known: Arc<CommitCache>) -> Repository {
+    pub(crate) fn sharing(self, known: Arc<CommitCache>) -> Repository {
         Repository {
             known: Some(known),
             ..self
@@ -104,7 +104,7 @@ impl Repository {
     }
 
     /// Returns the repository and the rules for the directory from which `history` says that `commit` was deployed.
-    pub fn as_deployed(
+    pub(crate) fn as_deployed(
         &self,
         commit: &str,
         history: &[history::Entry],
@@ -131,7 +131,7 @@ impl Repository {
     }
 
     /// Returns whether this is the snapshot of a shallow or partial clone.
-    pub fn lacks_history(&self) -> bool {
+    pub(crate) fn lacks_history(&self) -> bool {
         self.options.lacks_history
     }
 

@@ -148,12 +148,12 @@ impl Settings {
     }
 
     /// Returns whether the layers are configured.
-    pub fn sets_path(&self) -> bool {
+    pub(crate) fn sets_path(&self) -> bool {
         self.has_path
     }
 
     /// Returns whether the overlay mode is configured.
-    pub fn sets_overlay(&self) -> bool {
+    pub(crate) fn sets_overlay(&self) -> bool {
         self.has_overlay
     }
 
@@ -163,7 +163,7 @@ impl Settings {
     }
 
     /// Returns whether the cluster has a `[clusters.NAME]` section.
-    pub fn has_section(&self) -> bool {
+    pub(crate) fn has_section(&self) -> bool {
         self.section.is_some()
     }
 
@@ -217,7 +217,7 @@ impl Settings {
     }
 
     /// Adds property names that look secret.
-    pub fn add_secret_names(&mut self, names: &[String]) {
+    pub(crate) fn add_secret_names(&mut self, names: &[String]) {
         for name in names {
             if !self.config.secrets.names.contains(name) {
                 self.config.secrets.names.push(name.clone());
@@ -397,7 +397,7 @@ impl Settings {
 
     /// Keeps only the settings that concern a commit and its limits, for a review without a cluster. Unless the
     /// configuration says otherwise, the cluster is assumed to accept all `[[allow]]` entries.
-    pub fn forget_cluster(&mut self) {
+    pub(crate) fn forget_cluster(&mut self) {
         let config = std::mem::take(&mut self.config);
         self.stage = None;
         self.config = Config {
@@ -432,7 +432,7 @@ impl Settings {
     }
 
     /// Returns the configured branch.
-    pub fn git_branch(&self) -> Option<&str> {
+    pub(crate) fn git_branch(&self) -> Option<&str> {
         self.config.git.branch.as_deref()
     }
 
@@ -568,7 +568,7 @@ impl Settings {
     ///
     /// # Errors
     /// Fails if the connection string, a duration or a glob is invalid.
-    pub fn sync_policy(
+    pub(crate) fn sync_policy(
         &self,
         connection: &SessionOptions,
         lock_wait: Option<Duration>,

@@ -24,14 +24,14 @@ use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use treekeeper_sync::operation::{HeldDrift, Mode};
 
-pub use recorded::{drops_safeguards, may_record};
+pub(crate) use recorded::{drops_safeguards, may_record};
 pub use request::{SyncRequest, Trigger, sync_request};
 pub use rules::ServiceRules;
-pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};
+pub(crate) use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};
 
 /// Everything that was read for a decision.
 #[derive(Clone, Debug)]
-pub struct Evidence {
+pub(crate) struct Evidence {
     pub rules: ServiceRules,
     pub now: Timestamp,
     /// The fleet, as far as [`fleet_read`] asks for it.
@@ -47,7 +47,7 @@ pub struct Evidence {
 
 /// The results of the writes that an earlier decision on the same request has asked for.
 #[derive(Clone, Debug, Default)]
-pub struct WriteResults {
+pub(crate) struct WriteResults {
     pub stop: Option<StopResult>,
     /// The result of the claim on a turn.
     pub turn: Option<Result<(), Wait>>,
@@ -57,7 +57,7 @@ pub struct WriteResults {
 
 /// The result of applying a stored stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StopResult {
+pub(crate) enum StopResult {
     Applied,
     /// Another process had applied or lifted it.
     Obsolete,
@@ -65,7 +65,7 @@ pub enum StopResult {
 
 /// The decision on one request.
 #[derive(Clone, Debug)]
-pub struct Decision {
+pub(crate) struct Decision {
     /// The writes that must precede the operation, in order. The result of one can change the decision.
     pub writes: Vec<Write>,
     /// The terms of the operation, or why it must not start.
@@ -74,7 +74,7 @@ pub struct Decision {
 
 /// A write that precedes an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Write {
+pub(crate) enum Write {
     /// Applies a stop that the other clusters store for this one.
     ApplyStop(FleetStop),
     /// Claims a turn of `max_parallel` for a commit.
@@ -104,7 +104,7 @@ pub struct Clearance {
 }
 
 /// Decides on a sync, a rollback or a plan.
-pub fn decide(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence) -> Decision {
+pub(crate) fn decide(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence) -> Decision {
     // A stored stop comes first, and arrives even if the sync then fails.
     let mut writes = Vec::from_iter(stop_write(request, evidence));
 
@@ -116,13 +116,17 @@ pub fn decide(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence) -> 
 }
 
 /// Returns the write that applies a stop which the other clusters store, if one is due.
-pub fn stop_write(request: &SyncRequest, evidence: &Evidence) -> Option<Write> {
+pub(crate) fn stop_write(request: &SyncRequest, evidence: &Evidence) -> Option<Write> {
     let stop = evidence.stop_due()?;
     (request.mode == Mode::Apply).then(|| Write::ApplyStop(stop.clone()))
 }
 
 /// Returns the terms of a sync that a stop refuses, whichever commit it would have deployed.
-pub fn stopped(request: &SyncRequest, evidence: &Evidence, cluster: &ClusterReading) -> Option<Clearance> {
+pub(crate) fn stopped(
+    request: &SyncRequest,
+    evidence: &Evidence,
+    cluster: &ClusterReading,
+) -> Option<Clearance> {
     let mut clearance = Clearance::ungated(request);
     if request.mode != Mode::Apply {
         clearance.gates.stored_stop = evidence.stop_due().map(FleetStop::reported);

@@ -47,13 +47,13 @@ pub(super) fn check(
 }
 
 /// Returns whether a sync may write the record of the safeguards. A daemon that is not retired owns it.
-pub fn may_record(trigger: &Trigger, records: &Records) -> bool {
+pub(crate) fn may_record(trigger: &Trigger, records: &Records) -> bool {
     matches!(trigger, Trigger::LeaderPoll(_) | Trigger::DaemonRequest)
         || (*trigger == Trigger::Command && records.daemon == DaemonPresence::None)
 }
 
 /// Returns whether a sync removes the safeguards that its configuration lacks from the record.
-pub fn drops_safeguards(request: &SyncRequest, trigger: &Trigger, records: &Records) -> bool {
+pub(crate) fn drops_safeguards(request: &SyncRequest, trigger: &Trigger, records: &Records) -> bool {
     request.drops_lacking() && may_record(trigger, records)
 }
 

@@ -65,17 +65,17 @@ pub enum Trigger {
 
 impl SyncRequest {
     /// Returns whether the cluster is to forget the stage and the safeguards that the configuration lacks.
-    pub fn drops_lacking(&self) -> bool {
+    pub(crate) fn drops_lacking(&self) -> bool {
         self.overrides.outside_stages && self.overrides.adopt
     }
 
     /// Returns whether the request leaves the choice of the commit to the branch or the stage.
-    pub fn names_no_commit(&self) -> bool {
+    pub(crate) fn names_no_commit(&self) -> bool {
         self.revision.is_none() && self.reviewed.is_none() && self.saved.is_none()
     }
 
     /// Returns whether a requested sync yields to pauses. A plan does not, so that it can be reviewed during one.
-    pub fn obeys_pauses(&self, trigger: &Trigger) -> bool {
+    pub(crate) fn obeys_pauses(&self, trigger: &Trigger) -> bool {
         matches!(trigger, Trigger::Command | Trigger::DaemonRequest)
             && self.mode != Mode::Plan
             && self.names_no_commit()

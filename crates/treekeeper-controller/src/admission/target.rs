@@ -12,7 +12,7 @@ use super::rules::ServiceRules;
 
 /// How much of the fleet a decision needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FleetRead {
+pub(crate) enum FleetRead {
     Nothing,
     /// The stops that the other clusters store.
     Stops,
@@ -21,7 +21,7 @@ pub enum FleetRead {
 }
 
 /// Returns how much of the fleet must be read for a request.
-pub fn fleet_read(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> FleetRead {
+pub(crate) fn fleet_read(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> FleetRead {
     // A rollback never waits for another cluster.
     if rules.section.is_none() || request.intent == Intent::Rollback {
         return FleetRead::Nothing;
@@ -43,7 +43,7 @@ pub fn fleet_read(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules
 }
 
 /// Returns whether git must resolve the request's revision before the decision.
-pub fn needs_resolving(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> bool {
+pub(crate) fn needs_resolving(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> bool {
     match fleet_read(request, trigger, rules) {
         FleetRead::Facts(_) => request.revision.is_some() && !matches!(trigger, Trigger::Promotion(_)),
         FleetRead::Stops | FleetRead::Nothing => request.reviewed.is_some(),
@@ -51,7 +51,7 @@ pub fn needs_resolving(request: &SyncRequest, trigger: &Trigger, rules: &Service
 }
 
 /// Returns whether the decision on an operator's sync waits for the git host.
-pub fn waits_for_git(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> bool {
+pub(crate) fn waits_for_git(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> bool {
     let is_sync = request.mode != Mode::Plan && request.intent != Intent::Rollback && !trigger.is_poll();
     is_sync
         && (fleet_read(request, trigger, rules) == FleetRead::Facts(None)
@@ -62,7 +62,7 @@ pub fn waits_for_git(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRu
 ///
 /// # Errors
 /// Returns a refusal if the commits differ.
-pub fn check_reviewed(reviewed: &Revision, actual: &Revision, which: &str) -> Result<(), Problem> {
+pub(crate) fn check_reviewed(reviewed: &Revision, actual: &Revision, which: &str) -> Result<(), Problem> {
     if reviewed == actual {
         return Ok(());
     }

@@ -17,7 +17,7 @@ impl<S: Service> Steps<'_, S> {
     ///
     /// # Errors
     /// Fails on NoAuth or a lost session.
-    pub async fn retry_skipped(&self) -> Result<Option<Receipt>, Problem> {
+    pub(crate) async fn retry_skipped(&self) -> Result<Option<Receipt>, Problem> {
         let stored = follow_ups::read(self.session, None).await?;
         let Some(SkippedReplicas { failure, .. }) = stored.known_skipped() else {
             return Ok(None);

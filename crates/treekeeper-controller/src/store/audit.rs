@@ -88,7 +88,10 @@ pub async fn log(session: &impl ClusterClient) -> Result<AuditReport, Problem> {
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn written_since(session: &impl ClusterClient, since_ms: i64) -> Result<Vec<AuditEntry>, Problem> {
+pub(crate) async fn written_since(
+    session: &impl ClusterClient,
+    since_ms: i64,
+) -> Result<Vec<AuditEntry>, Problem> {
     let nodes = read_audit(session, None).await?;
     let recent = nodes
         .iter()
@@ -113,7 +116,7 @@ pub async fn action(session: &impl ClusterClient, id: &str) -> Result<AuditEntry
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn stored(session: &impl ClusterClient, id: &str) -> Result<Option<AuditEntry>, Problem> {
+pub(crate) async fn stored(session: &impl ClusterClient, id: &str) -> Result<Option<AuditEntry>, Problem> {
     Ok(read(session, Some(id)).await?.entries.pop())
 }
 

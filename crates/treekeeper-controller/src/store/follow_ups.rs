@@ -72,7 +72,7 @@ pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Re
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn update_failures(
+pub(crate) async fn update_failures(
     session: &impl ClusterClient,
     change: impl Fn(&mut FailureLog),
 ) -> Result<bool, Problem> {
@@ -91,7 +91,7 @@ pub async fn update_failures(
 ///
 /// # Errors
 /// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
-pub async fn update_skipped(
+pub(crate) async fn update_skipped(
     session: &impl ClusterClient,
     change: impl Fn(&mut SkippedReplicas),
 ) -> Result<(), Problem> {
@@ -104,7 +104,7 @@ pub async fn update_skipped(
 ///
 /// # Errors
 /// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
-pub async fn update_reindexes(
+pub(crate) async fn update_reindexes(
     session: &impl ClusterClient,
     change: impl Fn(&mut Reindexes),
 ) -> Result<(), Problem> {
@@ -134,7 +134,7 @@ async fn update_record<T: Clone + Default + PartialEq + DeserializeOwned>(
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn claim(session: &impl ClusterClient, actor: &str) -> Result<bool, Problem> {
+pub(crate) async fn claim(session: &impl ClusterClient, actor: &str) -> Result<bool, Problem> {
     let created = session.create(CLAIM_PATH, actor.as_bytes(), Kind::Own(Mode::Ephemeral));
     if created.await?.is_some() {
         return Ok(true);

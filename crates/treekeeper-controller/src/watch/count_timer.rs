@@ -35,7 +35,7 @@ impl CountTimer {
     }
 
     /// Returns the time until the next count; `None` if the last step has seen no reindex.
-    pub fn until_next(&self, runtime: &impl Runtime) -> Option<Duration> {
+    pub(crate) fn until_next(&self, runtime: &impl Runtime) -> Option<Duration> {
         let (ended, pause) = (*self.lock())?;
         Some(pause.saturating_sub(runtime.since(ended)))
     }

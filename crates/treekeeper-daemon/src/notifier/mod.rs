@@ -40,7 +40,7 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// The notifier's settings: the cluster and its recipients.
 #[derive(Clone)]
-pub struct NotifierSettings {
+pub(crate) struct NotifierSettings {
     pub connection: SessionOptions,
     /// The cluster's display name.
     pub cluster: String,
@@ -52,7 +52,7 @@ pub struct NotifierSettings {
 }
 
 /// Sends notifications until `cancel` is cancelled. Messages in flight when the settings change are sent again.
-pub async fn notify(
+pub(crate) async fn notify(
     handle: &Handle,
     mut settings: watch::Receiver<NotifierSettings>,
     cancel: &CancellationToken,

@@ -29,7 +29,7 @@ struct RequestLabels {
 
 /// The counters of HTTP responses. Clones share them.
 #[derive(Clone, Default)]
-pub struct ResponseCounters(Family<RequestLabels, Counter>);
+pub(crate) struct ResponseCounters(Family<RequestLabels, Counter>);
 
 impl ResponseCounters {
     /// Counts a request to a route of the table.

@@ -238,7 +238,7 @@ impl Server {
 }
 
 /// Serves until `cancel` is cancelled, and then closes all open connections.
-pub async fn serve(listener: TcpListener, context: Server, cancel: &CancellationToken) {
+pub(crate) async fn serve(listener: TcpListener, context: Server, cancel: &CancellationToken) {
     let context = Arc::new(context);
     let own = Arc::clone(&context);
     let cancel = cancel.clone();

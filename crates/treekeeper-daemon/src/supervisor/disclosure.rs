@@ -19,7 +19,7 @@ pub enum Disclosure {
 
 impl Disclosure {
     /// Returns whether a query may be answered. A query is refused unless it is listed here.
-    pub fn allows(self, query: &Query) -> bool {
+    pub(crate) fn allows(self, query: &Query) -> bool {
         self == Disclosure::Everything
             || matches!(
                 query,
@@ -28,7 +28,7 @@ impl Disclosure {
     }
 
     /// Returns a status as it may be shown.
-    pub fn of_status(self, status: ClusterStatus) -> ClusterStatus {
+    pub(crate) fn of_status(self, status: ClusterStatus) -> ClusterStatus {
         match self {
             Disclosure::Everything => status,
             Disclosure::StatusOnly => status.without_data(),
@@ -36,7 +36,7 @@ impl Disclosure {
     }
 
     /// Returns the facts of the stages as they may be shown.
-    pub fn of_facts(self, facts: Facts) -> Facts {
+    pub(crate) fn of_facts(self, facts: Facts) -> Facts {
         match self {
             Disclosure::Everything => facts,
             Disclosure::StatusOnly => facts_without_data(facts),

@@ -82,7 +82,7 @@ impl Fleet {
     }
 
     /// Fetches every source, and waits a moment for that.
-    pub async fn refresh(&self) {
+    pub(crate) async fn refresh(&self) {
         let all = join_all(self.sources.iter().map(|(source, _)| source.refresh()));
         let _ = tokio::time::timeout(FETCH_MAX, all).await;
     }
@@ -109,7 +109,7 @@ impl Fleet {
     }
 
     /// Observes the clusters again that are shown as stopped, because an operator may just have resumed them.
-    pub async fn refresh_stopped(&self) {
+    pub(crate) async fn refresh_stopped(&self) {
         let facts = self.promoter.facts();
         let is_stopped = |member: &&Member| {
             let has_stop = matches!(member.health.trouble, Some((ClusterBlocker::Stopped, _)));
@@ -124,14 +124,14 @@ impl Fleet {
     }
 
     /// Returns the facts of the stages as the server may show them.
-    pub fn facts(&self) -> Facts {
+    pub(crate) fn facts(&self) -> Facts {
         // All clusters have the same limit.
         let facts = self.clusters[0].handle.disclosure.of_facts(self.promoter.facts());
         facts.hiding(|stage| self.hidden().has_stage(stage))
     }
 
     /// Returns the last published status of each cluster, by name.
-    pub fn statuses(&self) -> BTreeMap<String, ClusterStatus> {
+    pub(crate) fn statuses(&self) -> BTreeMap<String, ClusterStatus> {
         self.clusters
             .iter()
             .map(|it| (it.name.clone(), it.handle.snapshot().report))
@@ -145,7 +145,7 @@ impl Fleet {
     }
 
     /// Returns the view of all clusters from a reading that the caller also uses for something else.
-    pub fn report_of(&self, facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>) -> FleetReport {
+    pub(crate) fn report_of(&self, facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>) -> FleetReport {
         let failures = self
             .sources
             .iter()
@@ -345,7 +345,7 @@ impl Fleet {
 
     /// Runs an action on several clusters, or queues it for their leaders. After a timeout, a partial report is
     /// returned and the action continues.
-    pub async fn act(self: &Arc<Fleet>, action: FleetAction) -> FleetActionReport {
+    pub(crate) async fn act(self: &Arc<Fleet>, action: FleetAction) -> FleetActionReport {
         let action = Arc::new(action);
         let fleet = Arc::clone(self);
         let running = Arc::clone(&action);

@@ -93,7 +93,7 @@ impl Snapshot {
     }
 
     /// Returns the time of the daemon's last heartbeat.
-    pub fn beat(&self) -> Instant {
+    pub(crate) fn beat(&self) -> Instant {
         self.beat
     }
 }
@@ -115,7 +115,7 @@ pub struct Handle {
 impl Handle {
     /// Returns a handle whose snapshots, and whose readers' answers, stay within a limit.
     #[must_use]
-    pub fn disclosing(&self, disclosure: Disclosure) -> Handle {
+    pub(crate) fn disclosing(&self, disclosure: Disclosure) -> Handle {
         Handle {
             disclosure,
             ..self.clone()
@@ -128,12 +128,12 @@ impl Handle {
     }
 
     /// Returns whether a login was ended, here or on another replica.
-    pub fn is_logged_out(&self, id: &str) -> bool {
+    pub(crate) fn is_logged_out(&self, id: &str) -> bool {
         self.logouts.contains(id)
     }
 
     /// Ends a login, and waits at most 4 s for ZooKeeper to share that with the other replicas.
-    pub async fn log_out(&self, id: String) {
+    pub(crate) async fn log_out(&self, id: String) {
         let logouts = self.logouts.clone();
         let connection = self.settings.borrow().syncer.connection.clone();
         let runtime = tokio::runtime::Handle::current();
@@ -165,7 +165,7 @@ impl Handle {
     }
 
     /// Like [`Handle::submit`], under the id of a form or of an action on several clusters.
-    pub async fn submit_as(&self, id: &str, request: ActionRequest) -> Submitted {
+    pub(crate) async fn submit_as(&self, id: &str, request: ActionRequest) -> Submitted {
         let (answer, answered) = oneshot::channel();
         let entry = AuditEntry::of(id, Timestamp::now(), &request);
         let asked = PendingAction {
@@ -189,7 +189,7 @@ impl Handle {
     }
 
     /// Remembers the outcome of an action that has not reached the cluster, or not in time, unless another one is known.
-    pub fn note_unconfirmed(&self, entry: &AuditEntry) {
+    pub(crate) fn note_unconfirmed(&self, entry: &AuditEntry) {
         if self.journal.action(&entry.id).is_none() {
             self.journal.note_action(entry);
         }
@@ -201,7 +201,7 @@ impl Handle {
     }
 
     /// Waits until the cluster has been observed again and its status is published. The caller must bound the wait.
-    pub async fn refresh(&self) {
+    pub(crate) async fn refresh(&self) {
         self.controls.refreshes.refresh().await;
     }
 
@@ -225,22 +225,22 @@ impl Handle {
     }
 
     /// Returns whether the last observation shows a pause of the hosts.
-    pub fn are_hosts_paused(&self) -> bool {
+    pub(crate) fn are_hosts_paused(&self) -> bool {
         self.snapshot().report.has(Kind::HostsPaused)
     }
 
     /// Returns the settings for automatic syncs and self-healing.
-    pub fn schedule(&self) -> Schedule {
+    pub(crate) fn schedule(&self) -> Schedule {
         self.settings.borrow().schedule
     }
 
     /// Returns whether the configuration has `[solr]`.
-    pub fn has_solr(&self) -> bool {
+    pub(crate) fn has_solr(&self) -> bool {
         self.settings.borrow().syncer.solr.is_some()
     }
 
     /// Returns whether the configuration requires any host.
-    pub fn requires_hosts(&self) -> bool {
+    pub(crate) fn requires_hosts(&self) -> bool {
         let settings = self.settings.borrow();
         let rules = &settings.syncer.policy.hosts;
         rules.min > 0 || !rules.canaries.is_empty() || matches!(rules.expected, Expected::Listed(_))
@@ -266,7 +266,7 @@ impl Handle {
     }
 
     /// Returns the daemon's metrics.
-    pub fn measures(&self) -> &DaemonMetrics {
+    pub(crate) fn measures(&self) -> &DaemonMetrics {
         &self.measures
     }
 

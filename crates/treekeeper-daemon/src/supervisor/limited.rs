@@ -14,7 +14,7 @@ use super::handle::Handle;
 
 impl Fleet {
     /// Returns the view of a caller who `sees` only some stages; `None` if those have no cluster.
-    pub fn limited(self: &Arc<Fleet>, sees: impl Fn(Option<&str>) -> bool) -> Option<Arc<Fleet>> {
+    pub(crate) fn limited(self: &Arc<Fleet>, sees: impl Fn(Option<&str>) -> bool) -> Option<Arc<Fleet>> {
         let mut shown: Vec<&Arc<Cluster>> = self.clusters.iter().collect();
         shown.retain(|cluster| sees(cluster.stage.as_deref()));
         if shown.is_empty() {
@@ -47,7 +47,7 @@ impl Fleet {
     }
 
     /// Returns the fleet with all its clusters, for an action that stores something in each. It conceals nothing.
-    pub fn whole(self: &Arc<Fleet>) -> &Arc<Fleet> {
+    pub(crate) fn whole(self: &Arc<Fleet>) -> &Arc<Fleet> {
         self.whole.as_ref().unwrap_or(self)
     }
 
@@ -58,12 +58,12 @@ impl Fleet {
     }
 
     /// Returns a message without the names that this view hides.
-    pub fn concealed(&self, message: &Phrase) -> Phrase {
+    pub(crate) fn concealed(&self, message: &Phrase) -> Phrase {
         self.hidden().phrase(message)
     }
 
     /// Returns the backlog of each stage of this view, by its name.
-    pub fn backlogs(&self) -> BTreeMap<String, Backlog> {
+    pub(crate) fn backlogs(&self) -> BTreeMap<String, Backlog> {
         let mut backlogs = self.promoter.backlogs();
         backlogs.retain(|stage, _| !self.hidden().has_stage(stage));
         backlogs

@@ -13,7 +13,7 @@ const LOGOUTS_MAX: usize = 10_000;
 
 /// The ids of ended logins; each begins with its expiry in seconds since 1970 and a hyphen. Clones share them.
 #[derive(Clone, Default)]
-pub struct Logouts(Arc<Mutex<BTreeSet<String>>>);
+pub(crate) struct Logouts(Arc<Mutex<BTreeSet<String>>>);
 
 impl Logouts {
     /// Returns whether a login was ended.

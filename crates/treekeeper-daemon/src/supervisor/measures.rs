@@ -34,7 +34,7 @@ struct OutcomeLabel {
 
 /// The metrics since the daemon started. Clones share them.
 #[derive(Clone)]
-pub struct DaemonMetrics {
+pub(crate) struct DaemonMetrics {
     poll_seconds: Histogram,
     sync_seconds: Histogram,
     /// The fetches of the daemon's own syncs.
@@ -293,7 +293,7 @@ impl GitMetrics {
     }
 
     /// Adds these metrics to a registry.
-    pub fn register(&self, registry: &mut Registry) {
+    pub(crate) fn register(&self, registry: &mut Registry) {
         registry.register("git_fetch", "Git fetches, by outcome", self.fetches.clone());
         let help = "Time of the last successful fetch";
         registry.register(

@@ -39,12 +39,13 @@ pub use disclosure::Disclosure;
 pub use fleet::{Cluster, Fleet};
 pub use handle::{Counters, Handle, Snapshot};
 pub use journal::Note;
-pub use measures::{DaemonMetrics, GitMetrics};
+pub(crate) use measures::DaemonMetrics;
+pub use measures::GitMetrics;
 pub use reader::Reader;
 pub use settings::{Peers, Settings};
-pub use treekeeper_controller::changes::{Changes, Topic};
+pub(crate) use treekeeper_controller::changes::{Changes, Topic};
 pub use treekeeper_controller::daemon::Notice;
-pub use treekeeper_controller::{Membership, Promoter, Source};
+pub(crate) use treekeeper_controller::{Membership, Promoter, Source};
 
 /// The most actions that wait for the action handler.
 const ACTIONS_WAITING_MAX: usize = 64;
@@ -107,7 +108,7 @@ impl Daemon {
     }
 
     /// Makes the daemon answer these requests from its watch cache whenever it has no other work.
-    pub fn lending(mut self, borrowers: Receiver<CacheRequest>) -> Daemon {
+    pub(crate) fn lending(mut self, borrowers: Receiver<CacheRequest>) -> Daemon {
         self.process.borrowers = Arc::new(Mutex::new(borrowers));
         self
     }

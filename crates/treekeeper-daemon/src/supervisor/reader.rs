@@ -66,7 +66,7 @@ struct Computation {
 }
 
 /// An answer for a page.
-pub struct SharedAnswer {
+pub(crate) struct SharedAnswer {
     pub answer: Result<Arc<Answer>, Problem>,
     /// Whether its computation began before the last news, so that the page must ask again.
     pub is_outdated: bool,
@@ -151,7 +151,7 @@ impl Reader {
     }
 
     /// Like [`Reader::read`], for a page, which many browsers ask for after the same news.
-    pub async fn read_shared(&self, query: Query) -> SharedAnswer {
+    pub(crate) async fn read_shared(&self, query: Query) -> SharedAnswer {
         self.read_within(query, SHARED_MAX).await
     }
 
@@ -206,7 +206,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`Reader::read`].
-    pub async fn read_anew(&self, query: Query) -> Result<Arc<Answer>, Problem> {
+    pub(crate) async fn read_anew(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let answers = || self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         // Waiting for the earlier computation keeps their number bounded.
         let earlier = answers().get(&query).map(|it| it.answer.clone());
@@ -222,7 +222,7 @@ impl Reader {
     ///
     /// # Errors
     /// A history that can't be read.
-    pub async fn recent_history(&self) -> Result<Arc<Answer>, Problem> {
+    pub(crate) async fn recent_history(&self) -> Result<Arc<Answer>, Problem> {
         received(self.subscribe_to_history()).await
     }
 
@@ -245,7 +245,7 @@ impl Reader {
     }
 
     /// Returns the subjects of commits, or none while other reads are running: a status never waits for those.
-    pub async fn subjects(&self, ids: Vec<String>) -> Subjects {
+    pub(crate) async fn subjects(&self, ids: Vec<String>) -> Subjects {
         match self.sources.reads.try_acquire() {
             Ok(_turn) => self.sources.service.subjects(ids).await,
             Err(_) => Subjects::default(),

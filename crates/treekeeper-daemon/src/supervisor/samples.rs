@@ -14,10 +14,10 @@ use prometheus_client::registry::Metric;
 
 /// The samples of a scrape, by the name of their family.
 #[derive(Debug, Default)]
-pub struct Samples(BTreeMap<&'static str, SampleFamily>);
+pub(crate) struct Samples(BTreeMap<&'static str, SampleFamily>);
 
 /// Adds the samples of one cluster or stage, each with the label that names it.
-pub struct Sampler<'a> {
+pub(crate) struct Sampler<'a> {
     samples: &'a mut Samples,
     owner: Option<(&'static str, &'a str)>,
 }
@@ -77,6 +77,6 @@ impl Collector for Samples {
 }
 
 /// Returns a gauge with this count or truth value.
-pub fn gauge(value: impl TryInto<i64>) -> ConstGauge {
+pub(crate) fn gauge(value: impl TryInto<i64>) -> ConstGauge {
     ConstGauge::new(value.try_into().unwrap_or(i64::MAX))
 }

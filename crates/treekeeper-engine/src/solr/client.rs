@@ -74,7 +74,7 @@ impl Solr {
     }
 
     /// Returns the fields that the segments of collections hold.
-    pub async fn indexes(&self, query: IndexQuery) -> Indexes {
+    pub(crate) async fn indexes(&self, query: IndexQuery) -> Indexes {
         // A daemon repeats the query at every poll of a blocked commit, so the last answer is cached.
         let polled = || self.polled.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(last) = &*polled()

@@ -85,7 +85,7 @@ pub(super) async fn read_collection(
 ///
 /// # Errors
 /// A lost session, the request deadline.
-pub async fn read_for_plan(
+pub(crate) async fn read_for_plan(
     session: &Session,
     reads: Reads,
     uncached: Option<&(Scope, LiveTree)>,

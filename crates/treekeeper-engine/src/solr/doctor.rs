@@ -105,7 +105,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
 }
 
 /// Returns why no reload would run, if the session's chroot is at or below Solr's `configs`; safe to print.
-pub async fn chroot_fault(solr: &Solr, session: &Session) -> Option<String> {
+pub(crate) async fn chroot_fault(solr: &Solr, session: &Session) -> Option<String> {
     let chroot = session.chroot();
     let may_be_inside = chroot.split('/').any(|name| name == "configs");
     if !may_be_inside

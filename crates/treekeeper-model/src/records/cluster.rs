@@ -33,7 +33,7 @@ pub use rollback::{ReturnedChanges, UndoneDeployment};
 pub use roots::RootNames;
 pub use state::{
     ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, PauseNote, Phase, Pin, RanBefore,
-    STATE_SCHEMA, StateNode, StateReading, UsedAllowances,
+    StateNode, StateReading, UsedAllowances,
 };
 pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, HEALTH_CHECK, StopNote, hold_origin};
 

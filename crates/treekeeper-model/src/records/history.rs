@@ -80,7 +80,7 @@ pub struct Entry {
     /// The number of ACLs changed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub acls: usize,
-    /// The digest of the plan that would undo the operation (`plan::digest`); none if the plan was applied in batches.
+    /// The digest of the plan that would undo the operation (`plan/digest.rs`); none if the plan was applied in batches.
     #[serde(default)]
     pub inverse: Option<String>,
     /// The time spent before requesting the lock, in milliseconds.

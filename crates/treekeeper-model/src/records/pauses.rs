@@ -373,7 +373,7 @@ impl Pauses {
     }
 
     /// Returns the roots of the subtrees whose self-healing is paused.
-    pub fn heal_paused_paths(&self, now: Timestamp) -> Vec<ZnodePath> {
+    pub(crate) fn heal_paused_paths(&self, now: Timestamp) -> Vec<ZnodePath> {
         let path = |pause: &Pause| match &pause.hold {
             Hold::Heal { path, .. } => path.clone(),
             _ => None,

@@ -8,11 +8,12 @@ mod encode;
 pub mod json;
 pub(crate) mod verbatim;
 
-pub use decode::{JSON_DEPTH_MAX, decode, decode_verbatim, json_value, json_value_verbatim};
+pub use decode::{decode, decode_verbatim, json_value, json_value_verbatim};
 pub use encode::{EncodeError, encode, encode_entries, write_json};
 
 #[cfg(test)]
 mod tests {
+    use super::decode::JSON_DEPTH_MAX;
     use super::*;
     use crate::{NodeData, Properties, Text, Value};
 

@@ -74,7 +74,7 @@ pub fn write_repr(value: &Value, prefix: Prefix, out: &mut String) {
 }
 
 /// Appends `repr` of a Python 2 float.
-pub fn write_repr_float(number: f64, out: &mut String) {
+pub(crate) fn write_repr_float(number: f64, out: &mut String) {
     if number.is_nan() {
         return out.push_str("nan");
     }
@@ -134,7 +134,7 @@ pub fn write_repr_text(text: &Text, prefix: Prefix, out: &mut String) {
 }
 
 /// Appends `repr` of a Python 2 byte string.
-pub fn write_repr_bytes(bytes: &[u8], out: &mut String) {
+pub(crate) fn write_repr_bytes(bytes: &[u8], out: &mut String) {
     let quote = quote(bytes);
     out.push(quote);
     for byte in bytes {

@@ -171,7 +171,7 @@ impl fmt::Debug for Identity {
 }
 
 /// Returns whether `address` is in `network`, which is an address or `ADDRESS/BITS`; `None` if either is malformed.
-pub fn is_in_network(address: &str, network: &str) -> Option<bool> {
+pub(crate) fn is_in_network(address: &str, network: &str) -> Option<bool> {
     use core::net::IpAddr;
     let (base, bits) = network.split_once('/').unwrap_or((network, "128"));
     let bits: u32 = bits.parse().ok()?;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::{Properties, Text, Value, ZnodePath};
 
 /// The maximum number of links that one lookup may follow.
-pub const HOPS_MAX: usize = 200;
+pub(crate) const HOPS_MAX: usize = 200;
 
 /// The maximum recursion depth. Each name of a path and each link is one level; a path of 1,024 bytes has at most 512
 /// names.

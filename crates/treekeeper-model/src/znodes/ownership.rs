@@ -129,7 +129,7 @@ impl OwnershipRule {
     }
 
     /// Returns the znode of an `ignore` entry in `[ownership]` that has no wildcard.
-    pub fn ignored_znode(&self) -> Option<ZnodePath> {
+    pub(crate) fn ignored_znode(&self) -> Option<ZnodePath> {
         let is_literal = !self.glob.as_str().contains('*');
         (self.share == Share::Ignore && is_literal).then(|| self.glob.prefix())
     }

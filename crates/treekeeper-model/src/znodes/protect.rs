@@ -11,7 +11,7 @@ use crate::{NodeId, Tree, ZnodePath};
 /// The maximum number of globs in one list.
 pub const GLOBS_MAX: usize = 100;
 /// The maximum size of a glob.
-pub const GLOB_BYTES_MAX: usize = 1_024;
+pub(crate) const GLOB_BYTES_MAX: usize = 1_024;
 /// The maximum total size of a list's globs: the state holds them, and is written with every batch.
 pub const LIST_BYTES_MAX: usize = 16 * 1_024;
 /// The name that matches any number of names, also none.

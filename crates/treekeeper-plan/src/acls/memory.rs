@@ -112,7 +112,7 @@ impl AclMemory {
     }
 
     /// Makes the next plan check every ACL.
-    pub fn forget_trees(&mut self) {
+    pub(crate) fn forget_trees(&mut self) {
         self.last = None;
     }
 

@@ -27,7 +27,7 @@ impl Mounts {
     }
 
     /// Returns whether the descendants of such a znode are compared separately, since they may belong to another root.
-    pub fn are_apart(&self, reach: ManagedAs) -> bool {
+    pub(crate) fn are_apart(&self, reach: ManagedAs) -> bool {
         self.is_any_apart
             && matches!(
                 reach,

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 /// Returns `text`, which is safe to print, with escapes if `other` would look the same.
-pub fn distinct<'a>(text: &'a str, other: &str) -> Cow<'a, str> {
+pub(crate) fn distinct<'a>(text: &'a str, other: &str) -> Cow<'a, str> {
     let words = text.trim_end_matches(' ');
     if words.len() < text.len() && words == other.trim_end_matches(' ') {
         return format!("{words}{}", "\\x20".repeat(text.len() - words.len())).into();

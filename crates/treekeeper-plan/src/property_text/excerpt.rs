@@ -8,7 +8,7 @@ use super::distinct::distinct;
 const ESCAPE_MAX: usize = 10;
 
 /// Returns `text` with its middle replaced by `…` if it has more than `width` characters.
-pub fn cut(text: String, width: Option<usize>) -> String {
+pub(crate) fn cut(text: String, width: Option<usize>) -> String {
     let Some(width) = width.filter(|width| text.len() > *width) else {
         return text;
     };
@@ -30,7 +30,7 @@ pub fn without_middle(text: &str, head: usize, tail: usize) -> String {
 }
 
 /// Returns `text` as it is shown next to `other`: cut around the first difference, and never looking the same.
-pub fn beside(text: &str, other: &str, width: Option<usize>) -> String {
+pub(crate) fn beside(text: &str, other: &str, width: Option<usize>) -> String {
     let own = distinct(text, other);
     let Some(width) = width.filter(|width| own.len() > *width) else {
         return own.into_owned();

@@ -19,7 +19,7 @@ const PAIRS_MAX: usize = 4_096;
 
 /// The change of an item, with its indexes in the old and the new list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ItemChange {
+pub(crate) enum ItemChange {
     Removed(usize),
     Added(usize),
     Changed(usize, usize),
@@ -27,7 +27,7 @@ pub enum ItemChange {
 }
 
 /// Returns how `new` differs from `old`, in the order of the lists.
-pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
+pub(crate) fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
     // Alignment is expensive: skip the common prefix and suffix, and compare a long rest by position.
     let first = old.iter().zip(new).take_while(|(old, new)| old == new).count();
     let same = old[first..].iter().rev().zip(new[first..].iter().rev());

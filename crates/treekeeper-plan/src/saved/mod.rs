@@ -21,7 +21,7 @@ use treekeeper_model::{Bump, DataVersion, Observed, OnDrift, Overlay, Revision, 
 use treekeeper_secrets::HashKey;
 
 /// The schema number, raised when a field changes its meaning or is removed.
-pub const SCHEMA: u32 = 1;
+pub(crate) const SCHEMA: u32 = 1;
 
 /// The file's kind, so that other JSON is not taken for a plan.
 const KIND: &str = "treekeeper-plan";
@@ -118,7 +118,7 @@ fn unstated_on_drift() -> OnDrift {
 /// One operation of a saved plan.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct SavedOperation {
+pub(crate) struct SavedOperation {
     /// `create`, `change` or `delete`.
     action: String,
     path: String,

@@ -23,7 +23,7 @@ pub use read::SnapshotError;
 const FORMAT: &str = "treekeeper-snapshot";
 
 /// The schema number, raised when a field changes its meaning or is removed.
-pub const SCHEMA: u32 = 2;
+pub(crate) const SCHEMA: u32 = 2;
 
 /// A cluster's state at one time.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use treekeeper_sync::operation::Receipt;
 use crate::line::Line;
 
 /// Returns the sentence about the backup that an operation has made, or that its plan needs.
-pub fn backup(receipt: &Receipt) -> Option<Line> {
+pub(crate) fn backup(receipt: &Receipt) -> Option<Line> {
     let backup = receipt.backup.as_ref().filter(|backup| backup.znodes > 0)?;
     let znodes = counted(backup.znodes, "znode");
     let has_acls = receipt.plan.as_ref().is_some_and(|plan| plan.counts().acl > 0);

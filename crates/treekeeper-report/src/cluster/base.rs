@@ -37,7 +37,7 @@ pub struct ReviewedCommits {
 
 impl BaseReport {
     /// Returns whether the commit differs in a way that the plan cannot show.
-    pub fn has_unplanned_changes(&self) -> bool {
+    pub(crate) fn has_unplanned_changes(&self) -> bool {
         self.fault.is_some() || !self.encrypted_changes.is_empty()
     }
 

@@ -233,12 +233,12 @@ impl HostRow {
 }
 
 /// Returns the canaries that the sync of the current version skipped.
-pub fn skipped_canaries(cluster: &ClusterReading) -> Vec<String> {
+pub(crate) fn skipped_canaries(cluster: &ClusterReading) -> Vec<String> {
     rollout::current(cluster).map_or_else(Vec::new, |(rollout, _)| rollout.skipped_names())
 }
 
 /// Returns the end of a sentence that names skipped canaries.
-pub fn skipped_text(canaries: &[String]) -> Option<String> {
+pub(crate) fn skipped_text(canaries: &[String]) -> Option<String> {
     let verb = match canaries.len() {
         0 => return None,
         1 => "was",

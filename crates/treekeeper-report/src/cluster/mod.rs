@@ -9,5 +9,5 @@ pub mod hosts;
 pub mod lock;
 pub mod reading;
 pub mod snapshot;
-pub mod times;
+pub(crate) mod times;
 pub mod znode;

@@ -9,7 +9,7 @@ use treekeeper_sync::gate::ConvergenceState;
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Times {
+pub(crate) struct Times {
     /// When the newest commit was first seen.
     #[schemars(with = "Option<String>")]
     pub seen: Option<Timestamp>,

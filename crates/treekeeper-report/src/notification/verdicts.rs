@@ -24,7 +24,7 @@ pub(super) struct VerdictEvent<'a> {
 
 impl VerdictEvent<'_> {
     /// Returns the key of the same verdict's early failure.
-    pub fn early_key(&self) -> String {
+    pub(crate) fn early_key(&self) -> String {
         key(EARLY, self.commit, self.since)
     }
 }

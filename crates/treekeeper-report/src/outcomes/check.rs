@@ -57,7 +57,7 @@ impl ServerCheck {
 }
 
 /// Returns `The server would accept it: 1 transaction, 12 operations.`
-pub fn accepted(found: &CheckOutcome) -> String {
+pub(crate) fn accepted(found: &CheckOutcome) -> String {
     if found.transactions == 0 {
         return "Nothing to check on the server: a sync would write nothing.".to_owned();
     }

@@ -16,7 +16,7 @@ use super::check::ServerCheck;
 use super::follow_up;
 use crate::base::BaseReport;
 
-pub use crate::cluster::backup::backup;
+pub(crate) use crate::cluster::backup::backup;
 use treekeeper_solr::{NeededReload, SchemaFinding};
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
@@ -260,7 +260,7 @@ pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>, is_of
 }
 
 /// Returns the next steps for a receipt's blockers.
-pub fn steps(receipt: &Receipt, command: Command) -> Vec<Step> {
+pub(crate) fn steps(receipt: &Receipt, command: Command) -> Vec<Step> {
     match &receipt.next_steps {
         Some(steps) => steps.clone(),
         None if receipt.found_blockers().is_empty() => Vec::new(),
@@ -290,7 +290,7 @@ fn stale(found: &Stale, command: Command) -> Vec<Line> {
 }
 
 /// Returns the messages about the blockers that would refuse a sync of a previewed plan.
-pub fn would_be_refused(receipt: &Receipt, command: Command) -> Vec<Line> {
+pub(crate) fn would_be_refused(receipt: &Receipt, command: Command) -> Vec<Line> {
     if receipt.blockers.is_empty() {
         return Vec::new();
     }

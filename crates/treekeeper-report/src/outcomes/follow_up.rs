@@ -13,7 +13,7 @@ const LEFT_HINT: &str = "this configuration lacks the settings for that; the dae
                          sync on a configured machine";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
-pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
+pub(crate) fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
     let is_edit = receipt.revision.is_none() && !receipt.is_restore;
     let how = if is_edit {
         ""

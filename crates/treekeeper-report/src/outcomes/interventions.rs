@@ -66,7 +66,7 @@ pub struct HostChange<'a> {
 }
 
 /// Returns the messages about a failed intervention; `None` if it succeeded.
-pub fn failure_lines(ending: &Ending) -> Option<Vec<Line>> {
+pub(crate) fn failure_lines(ending: &Ending) -> Option<Vec<Line>> {
     let (word, failure) = match ending {
         Ending::Stopped { .. }
         | Ending::Resumed { .. }

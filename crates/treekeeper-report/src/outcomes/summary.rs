@@ -196,7 +196,7 @@ pub fn restricted(receipt: &Receipt) -> Vec<String> {
 }
 
 /// Returns the lines about the pin of a rollback that succeeded.
-pub fn pin(receipt: &Receipt) -> Vec<Line> {
+pub(crate) fn pin(receipt: &Receipt) -> Vec<Line> {
     if !matches!(receipt.outcome, Outcome::Applied | Outcome::InSync) {
         return Vec::new();
     }
@@ -237,7 +237,7 @@ fn not_compared(receipt: &Receipt) -> Option<Phrase> {
 }
 
 /// Returns the note that a sync would not make the changes of a plan, if that is so.
-pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
+pub(crate) fn needs_repair(receipt: &Receipt) -> Option<Line> {
     let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref())?;
     receipt.needs_repair.then(|| {
         Line::Text(format!(
@@ -248,7 +248,7 @@ pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
 }
 
 /// Returns the sentence that a commit leaves the tree as deployed, if it does.
-pub fn same_tree(receipt: &Receipt) -> Option<String> {
+pub(crate) fn same_tree(receipt: &Receipt) -> Option<String> {
     let deployed = receipt.stays_at.as_ref()?;
     let revision = receipt.revision.as_ref()?;
     receipt.outcome.is_success().then(|| {
@@ -296,7 +296,7 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
 }
 
 /// Names the commit's branch in parentheses, if it has one.
-pub fn branch(receipt: &Receipt) -> String {
+pub(crate) fn branch(receipt: &Receipt) -> String {
     receipt
         .branch
         .as_ref()

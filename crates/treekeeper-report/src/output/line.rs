@@ -79,7 +79,7 @@ impl Line {
 }
 
 /// Returns a failure with its next steps.
-pub fn of_failure(word: Word, failure: &Failure, command: Command) -> Vec<Line> {
+pub(crate) fn of_failure(word: Word, failure: &Failure, command: Command) -> Vec<Line> {
     let problem = Line::Problem {
         word,
         code: failure.code,

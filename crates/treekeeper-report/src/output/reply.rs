@@ -10,7 +10,7 @@ use treekeeper_status::outcome::OutcomeWord;
 use super::line::Line;
 
 /// The version of the interface, raised when a field changes its meaning or is removed.
-pub const SCHEMA: u32 = 3;
+pub(crate) const SCHEMA: u32 = 3;
 
 /// The JSON object that a command prints.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

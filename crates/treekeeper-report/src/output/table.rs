@@ -6,7 +6,7 @@ use tabwriter::TabWriter;
 use treekeeper_model::printable;
 
 /// Returns a line for each row, with two spaces between the columns; safe to print.
-pub fn table<Cell: AsRef<str>, const COLUMNS: usize>(
+pub(crate) fn table<Cell: AsRef<str>, const COLUMNS: usize>(
     rows: impl IntoIterator<Item = [Cell; COLUMNS]>,
 ) -> String {
     let mut writer = TabWriter::new(Vec::new()).minwidth(0);

@@ -18,7 +18,7 @@ use crate::snapshot::SnapshotReport;
 
 /// The options for rendering the plan of a receipt.
 #[derive(Clone, Copy, Debug)]
-pub struct PlanView<'a> {
+pub(crate) struct PlanView<'a> {
     /// How values that look secret are shown.
     pub secrets: Secrets<'a>,
     /// The characters of a value that are shown; `None` shows all of it.
@@ -43,7 +43,12 @@ impl PlanView<'_> {
 }
 
 /// Writes an operation's plan as text.
-pub fn write_text(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>, style: Style) -> fmt::Result {
+pub(crate) fn write_text(
+    out: &mut impl Write,
+    receipt: &Receipt,
+    view: &PlanView<'_>,
+    style: Style,
+) -> fmt::Result {
     let nothing = Plan::default();
     let plan = receipt.plan.as_deref().unwrap_or(&nothing);
     let options = DisplayOptions {
@@ -103,7 +108,7 @@ fn options(secrets: Secrets<'_>) -> DisplayOptions<'_> {
 }
 
 /// Writes an operation's outcome and its plan as JSON.
-pub fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) -> fmt::Result {
+pub(crate) fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) -> fmt::Result {
     let ending = Ending {
         snapshot: view.snapshot.cloned(),
         base: view.base.cloned(),

@@ -312,7 +312,7 @@ pub(super) fn in_fleet(
 }
 
 /// Returns the notification that a commit waits for an approval.
-pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
+pub(crate) fn approval_required(stage: &str, commit: &Revision) -> Phrase {
     phrase!(
         "{} is waiting for approval in stage {}: `treekeeper approve {} {}`",
         commit,
@@ -323,7 +323,7 @@ pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
 }
 
 /// Returns the notification that a stage is stuck.
-pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
+pub(crate) fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
     phrase!(
         "Stage {} is stuck: {} has not passed in {} within the stage's timeout. \
          `treekeeper fleet --commit {}` shows why.",

@@ -165,7 +165,7 @@ pub struct NextStep {
 
 /// A stop, pause or pin, which holds the cluster or its daemons until it is lifted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct HoldReport {
+pub(crate) struct HoldReport {
     /// The hold's author, time and reason, if recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<Phrase>,
@@ -274,7 +274,7 @@ pub fn looks_like(status: &ClusterStatus, other: &ClusterStatus) -> bool {
 }
 
 /// Returns the milestones of the newest commit.
-pub fn times(status: &ClusterStatus) -> Times {
+pub(crate) fn times(status: &ClusterStatus) -> Times {
     Times::of(
         status.known.newest.as_ref().map(|newest| newest.seen_at),
         status.reading(),
@@ -313,7 +313,7 @@ impl NextStep {
     }
 
     /// Returns whether the cluster gets there by itself.
-    pub fn is_wait(&self) -> bool {
+    pub(crate) fn is_wait(&self) -> bool {
         self.kind == Some(StepKind::Wait)
     }
 

@@ -8,7 +8,7 @@ mod quotations;
 mod tests;
 mod text;
 
-pub use json::{HoldReport, NextStep, StatusReport, looks_like, next_steps, status_reply, times};
+pub use json::{NextStep, StatusReport, looks_like, next_steps, status_reply};
 pub use monitoring::{MonitorReport, cluster_finding};
 pub use quotations::Quotations;
 pub use text::{status_text, time_rows};

@@ -35,12 +35,12 @@ pub(super) struct Analyzer {
 
 impl Analyzer {
     /// Returns the analyzer of a field type at index time.
-    pub fn for_index(field_type: &Element, resources: &mut Resources<'_>) -> Analyzer {
+    pub(crate) fn for_index(field_type: &Element, resources: &mut Resources<'_>) -> Analyzer {
         Analyzer::of(field_type, [Some("index"), None, Some("query")], resources)
     }
 
     /// Returns the digest of the steps in which the query analyzer differs from this one, without the synonyms' files.
-    pub fn asymmetry(&self, field_type: &Element, resources: &mut Resources<'_>) -> Option<u64> {
+    pub(crate) fn asymmetry(&self, field_type: &Element, resources: &mut Resources<'_>) -> Option<u64> {
         let query = Analyzer::of(field_type, [Some("query"), None, Some("index")], resources);
         let [ours, theirs] = [self, &query].map(|analyzer| {
             Vec::from_iter(analyzer.steps.iter().map(|(name, settings)| {
@@ -61,7 +61,7 @@ impl Analyzer {
     }
 
     /// Returns whether a value becomes one term, as sorting needs it.
-    pub fn keeps_values_whole(&self) -> bool {
+    pub(crate) fn keeps_values_whole(&self) -> bool {
         self.steps.iter().any(|(name, _)| name == "tokenizer keyword")
     }
 

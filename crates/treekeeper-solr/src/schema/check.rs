@@ -145,7 +145,7 @@ impl SchemaCheck {
     }
 
     /// Returns whether every index that works with the old schemas is known to work with the new ones.
-    pub fn keeps_every_index(&self) -> bool {
+    pub(crate) fn keeps_every_index(&self) -> bool {
         self.comparisons.iter().all(Comparison::keeps_every_index)
     }
 

@@ -70,7 +70,7 @@ impl Comparison {
     }
 
     /// Adds the findings that quote the configuration.
-    pub fn add_configuration(&mut self, [old, new]: [&SolrConfig<'_>; 2]) {
+    pub(crate) fn add_configuration(&mut self, [old, new]: [&SolrConfig<'_>; 2]) {
         let mut changes = config_changes(old, new);
         changes.extend(
             &faults(contradictions::of_config(new, &self.new))
@@ -97,7 +97,7 @@ impl Comparison {
     }
 
     /// Returns whether every index that works with the old schema is known to work with the new one.
-    pub fn keeps_every_index(&self) -> bool {
+    pub(crate) fn keeps_every_index(&self) -> bool {
         self.old.gaps == self.new.gaps
             && self.added().is_empty()
             && self
@@ -115,7 +115,11 @@ impl Comparison {
     }
 
     /// Returns each change with the collections that it concerns.
-    pub fn holders(&self, users: &ConfigsetUsers, indexes: Option<&Indexes>) -> Vec<(SchemaChange, Holders)> {
+    pub(crate) fn holders(
+        &self,
+        users: &ConfigsetUsers,
+        indexes: Option<&Indexes>,
+    ) -> Vec<(SchemaChange, Holders)> {
         let mut held: BTreeMap<_, _> = self
             .changes
             .iter()
@@ -178,12 +182,12 @@ impl Comparison {
     }
 
     /// Returns the formats of these fields in the old schema.
-    pub fn old_formats(&self, fields: BTreeSet<String>) -> Formats {
+    pub(crate) fn old_formats(&self, fields: BTreeSet<String>) -> Formats {
         self.old.formats(fields)
     }
 
     /// Returns whether segments show the change of a field.
-    pub fn changes_form(&self, field: &str) -> bool {
+    pub(crate) fn changes_form(&self, field: &str) -> bool {
         let [old, new] = [&self.old, &self.new].map(|schema| schema.written(field).map(Field::form));
         old != new
     }

@@ -158,7 +158,7 @@ impl Schema {
     }
 
     /// Returns whether Solr uses [`ROOT_FIELD`]. A dynamic field counts only if it has the type of the unique key.
-    pub fn has_root(&self) -> bool {
+    pub(crate) fn has_root(&self) -> bool {
         let type_of = |name: &str| Some(&self.lookup(name)?.field_type.name);
         let key_type = self.unique_key.as_deref().and_then(type_of);
         self.fields.contains_key(ROOT_FIELD) || (key_type.is_some() && type_of(ROOT_FIELD) == key_type)
@@ -181,7 +181,7 @@ impl Schema {
     }
 
     /// Returns whether a name is a field, or may be defined in a part that is unknown.
-    pub fn may_have(&self, name: &str) -> bool {
+    pub(crate) fn may_have(&self, name: &str) -> bool {
         !self.gaps.is_empty() || name.contains('$') || self.lookup(name).is_some()
     }
 }

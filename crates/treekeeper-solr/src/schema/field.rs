@@ -114,7 +114,7 @@ impl Family {
     }
 
     /// Returns whether values are stored as they are, so that the classes of these families can read each other's.
-    pub fn is_textual(self) -> bool {
+    pub(crate) fn is_textual(self) -> bool {
         matches!(self, Family::String | Family::Text | Family::SortableText)
     }
 }
@@ -169,17 +169,17 @@ impl Field {
     }
 
     /// Returns whether Solr refuses documents without this field.
-    pub fn is_required(&self) -> bool {
+    pub(crate) fn is_required(&self) -> bool {
         self.is("required") && self.stated("default").is_none()
     }
 
     /// Returns whether a search can return the field's values.
-    pub fn is_retrievable(&self) -> bool {
+    pub(crate) fn is_retrievable(&self) -> bool {
         self.is("stored") || (self.is("docValues") && self.is("useDocValuesAsStored"))
     }
 
     /// Returns the attributes that decide the form, and whose values a node can override with a property.
-    pub fn assumed(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn assumed(&self) -> impl Iterator<Item = &str> {
         let inherited = self
             .field_type
             .variables
@@ -200,7 +200,7 @@ impl Field {
     }
 
     /// Returns whether Solr can sort and facet on this field.
-    pub fn can_sort(&self) -> bool {
+    pub(crate) fn can_sort(&self) -> bool {
         self.is("docValues") || (self.is("indexed") && self.is("uninvertible"))
     }
 
@@ -256,7 +256,7 @@ impl Field {
     }
 
     /// Returns the attributes of the field and its type, apart from their names.
-    pub fn stated_attributes(&self) -> BTreeMap<&String, &String> {
+    pub(crate) fn stated_attributes(&self) -> BTreeMap<&String, &String> {
         let all = self.field_type.attributes.iter().chain(&self.attributes);
         all.filter(|(name, _)| !matches!(name.as_str(), "name" | "type" | "class"))
             .collect()

@@ -208,7 +208,7 @@ impl Effect {
     }
 
     /// Returns whether the harm depends on the fields that an index holds.
-    pub fn depends_on_index(self) -> bool {
+    pub(crate) fn depends_on_index(self) -> bool {
         self.kind() == FindingKind::Index || self == Effect::NeedsReindex
     }
 

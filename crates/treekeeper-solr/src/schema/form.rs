@@ -39,7 +39,7 @@ pub(crate) enum DocValues {
 
 impl Form {
     /// Parses the flags of a segment's field, such as `IDsrt-OF----` or `-Dnum-------:1:1:4`.
-    pub fn of_flags(flags: &str) -> Option<Form> {
+    pub(crate) fn of_flags(flags: &str) -> Option<Form> {
         // The letters are, by position: `I` (indexed), four for the docValues type, `V` (term vectors), `O`
         // (no norms), `F` (no frequencies or positions), `P` (no positions) and `H` (offsets).
         let mut parts = flags.split(':');

@@ -53,7 +53,7 @@ impl LiveSchema {
     }
 
     /// Returns whether a segment holds one of these fields in another form than the schema gives it.
-    pub fn is_contradicted(&self, index: &Index, fields: &Formats) -> bool {
+    pub(crate) fn is_contradicted(&self, index: &Index, fields: &Formats) -> bool {
         index.fields.iter().any(|(name, forms)| {
             let wanted = self.schema.written(name).and_then(|field| field.form().ok());
             fields.keys().any(|field| self.covers(field, name))
@@ -62,7 +62,7 @@ impl LiveSchema {
     }
 
     /// Returns whether an index without a contradicting form can still hold values in the formats `old`.
-    pub fn may_hide(&self, index: &Index, old: &Formats, now: &Formats) -> bool {
+    pub(crate) fn may_hide(&self, index: &Index, old: &Formats, now: &Formats) -> bool {
         outdated(old, now).any(|field| {
             let [before, after] = [old, now].map(|formats| formats.get(field)?.split('.').next());
             let is_visible = before != after && ![before, after].contains(&Some(HIDDEN));

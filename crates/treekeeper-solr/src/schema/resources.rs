@@ -77,7 +77,7 @@ impl<'a> Resources<'a> {
     }
 
     /// Returns the values of an enum type; `None` if they cannot be read.
-    pub fn enum_values(&mut self, field_type: &Element) -> Option<Arc<[String]>> {
+    pub(crate) fn enum_values(&mut self, field_type: &Element) -> Option<Arc<[String]>> {
         let file = resolve("", field_type.attribute("enumsConfig")?)?;
         let enums = self.enums.entry(file.clone()).or_insert_with(|| {
             let xml = self.loader.document(&file);

@@ -77,7 +77,7 @@ impl MountGroup {
     }
 
     /// Returns whether any of these edits applies to the group.
-    pub fn is_edited(&self, edits: &BTreeMap<usize, MountEdit>) -> bool {
+    pub(crate) fn is_edited(&self, edits: &BTreeMap<usize, MountEdit>) -> bool {
         self.layers.iter().any(|layer| edits.contains_key(&layer.place))
     }
 

@@ -41,7 +41,7 @@ impl Fault {
     }
 
     /// Returns the error for ambiguous input.
-    pub fn ambiguous(message: impl Into<String>, at: Range<usize>) -> Fault {
+    pub(crate) fn ambiguous(message: impl Into<String>, at: Range<usize>) -> Fault {
         Fault {
             code: Code::AMBIGUOUS_LEAF,
             message: message.into(),
@@ -51,12 +51,12 @@ impl Fault {
     }
 
     /// Returns the same fault with a more specific next step.
-    pub fn with_help(self, help: &'static str) -> Fault {
+    pub(crate) fn with_help(self, help: &'static str) -> Fault {
         Fault { help, ..self }
     }
 
     /// Returns the diagnostic for this fault in `file`.
-    pub fn in_file(self, file: &Arc<SourceFile>) -> Diagnostic {
+    pub(crate) fn in_file(self, file: &Arc<SourceFile>) -> Diagnostic {
         Diagnostic {
             code: self.code,
             message: self.message,

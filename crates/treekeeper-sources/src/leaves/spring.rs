@@ -61,7 +61,7 @@ pub(super) fn warnings(at: &ZnodePath, layers: &[Vec<Leaf>]) -> Vec<(usize, Faul
 }
 
 /// Returns the warning about the first value of a file that only a Config Server would have decrypted.
-pub fn cipher_warning(file: &Leaves) -> Option<Diagnostic> {
+pub(crate) fn cipher_warning(file: &Leaves) -> Option<Diagnostic> {
     let first = file
         .leaves
         .iter()
@@ -178,7 +178,7 @@ fn property(name: &str) -> &str {
 }
 
 /// Returns the spelling by which Spring compares names. The context and whatever is in brackets are literal.
-pub fn uniform(name: &str) -> String {
+pub(crate) fn uniform(name: &str) -> String {
     let relaxed = property(name);
     let mut uniform = name[..name.len() - relaxed.len()].to_owned();
     let mut is_literal = false;

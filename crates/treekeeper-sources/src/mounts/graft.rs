@@ -125,7 +125,7 @@ fn take_directory_files(files: &mut Vec<MountedFile>) -> Vec<MountedFile> {
 }
 
 /// Returns the warnings that plans and syncs print.
-pub fn plan_warnings(warnings: &[Diagnostic]) -> MountWarnings {
+pub(crate) fn plan_warnings(warnings: &[Diagnostic]) -> MountWarnings {
     let mut lines = MountWarnings::default();
     for warning in warnings {
         let kind = match warning.code {

@@ -31,7 +31,7 @@ const NAMES: [&str; 16] = [
 ];
 
 /// Returns the `ignore` pattern for a stray file; `None` for any other file.
-pub fn pattern(path: &str) -> Option<&str> {
+pub(crate) fn pattern(path: &str) -> Option<&str> {
     path.split('/').find_map(|name| {
         if name.starts_with("._") {
             // macOS keeps the extended attributes of a file in `._NAME`.
@@ -56,7 +56,7 @@ pub fn is_directory_file(path: &str) -> bool {
 }
 
 /// Returns the warnings about files of a mount that are probably not meant as znodes.
-pub fn warnings<'a>(
+pub(crate) fn warnings<'a>(
     declared: &DeclaredMount,
     paths: impl Iterator<Item = &'a str> + Clone,
 ) -> Vec<Diagnostic> {

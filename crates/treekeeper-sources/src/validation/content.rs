@@ -45,7 +45,7 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns an inspector that also reports the znodes that a rule or a mount exempts.
-    pub fn without_exemptions(desired: &'a DesiredTree, secrets: &'a SecretNames) -> Inspector<'a> {
+    pub(crate) fn without_exemptions(desired: &'a DesiredTree, secrets: &'a SecretNames) -> Inspector<'a> {
         Inspector {
             has_exemptions: false,
             ..Inspector::new(desired, &[], secrets)
@@ -53,14 +53,14 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns whether a znode with this name and these data can have a warning; nearly none can.
-    pub fn may_warn(name: &str, data: &[u8]) -> bool {
+    pub(crate) fn may_warn(name: &str, data: &[u8]) -> bool {
         Format::of_name(name).is_some()
             || (data.len() >= SUSPECT_BYTES_MIN
                 && (Ciphertext::find(data).is_some() || has_conflict_marker(data)))
     }
 
     /// Returns the warning about a znode in the form that plans compare and show, once for each merge conflict.
-    pub fn file_findings(&mut self, path: &ZnodePath) -> Vec<FileFinding> {
+    pub(crate) fn file_findings(&mut self, path: &ZnodePath) -> Vec<FileFinding> {
         let Some(finding) = self.warning(path) else {
             return Vec::new();
         };

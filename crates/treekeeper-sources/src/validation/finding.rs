@@ -155,7 +155,7 @@ impl Finding {
     }
 
     /// Returns a finding about data of any format; `problem` is a predicate, and `at` its offset.
-    pub fn of_content(
+    pub(crate) fn of_content(
         code: Code,
         path: &ZnodePath,
         data: &SharedBytes,

@@ -63,7 +63,7 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
 }
 
 /// Returns the first steps of the most urgent condition. They skip no step that should be followed before them.
-pub fn decision(conditions: &[Condition]) -> Vec<Step> {
+pub(crate) fn decision(conditions: &[Condition]) -> Vec<Step> {
     let by_kind = Situation::of(conditions).steps_by_kind();
     let all = in_order(&by_kind);
     let Some(first) = all.first() else {

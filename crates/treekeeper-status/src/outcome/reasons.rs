@@ -10,6 +10,7 @@ use treekeeper_treefile::Diagnostic;
 use crate::outcome::OutcomeWord;
 use crate::outcome::blockers::{Reason, reasons};
 
+/// Returns the word for an outcome in JSON.
 pub fn word(outcome: &Outcome) -> OutcomeWord {
     match outcome {
         Outcome::InSync => OutcomeWord::SameVersion,
@@ -90,7 +91,7 @@ pub fn needs_another_commit(outcome: &Outcome) -> bool {
 }
 
 /// Returns a diagnostic as one line: place and message.
-pub fn in_one_line(found: &Diagnostic, secrets: &SecretNames) -> String {
+pub(crate) fn in_one_line(found: &Diagnostic, secrets: &SecretNames) -> String {
     let (line, column) = found.place();
     format!(
         "{}:{line}:{column}: {}",

@@ -27,12 +27,12 @@ impl Reviewed {
     }
 
     /// Returns whether a cluster has the stop or the pause of the hosts that was shown, or still has none.
-    pub fn has_hosts_hold_of(&self, cluster: &ClusterReading) -> bool {
+    pub(crate) fn has_hosts_hold_of(&self, cluster: &ClusterReading) -> bool {
         self.hosts_hold == hosts_hold(cluster)
     }
 
     /// Returns whether a cluster has the pin that was shown, or still has none.
-    pub fn has_pin_of(&self, cluster: &ClusterReading) -> bool {
+    pub(crate) fn has_pin_of(&self, cluster: &ClusterReading) -> bool {
         self.pin.as_ref() == cluster.pin()
     }
 }

@@ -59,7 +59,7 @@ pub fn unread_contender(queue: Queue, path: String, stat: Option<Stat>) -> Conte
 
 /// An exchange that creates a candidate and returns it.
 #[derive(Debug)]
-pub struct NewCandidate {
+pub(crate) struct NewCandidate {
     queue: Queue,
     id: String,
     owner: String,

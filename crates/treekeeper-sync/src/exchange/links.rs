@@ -49,7 +49,7 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
     }
 
     /// Returns the znodes that were read so far.
-    pub fn into_followed(self) -> LinkCache {
+    pub(crate) fn into_followed(self) -> LinkCache {
         self.followed
     }
 

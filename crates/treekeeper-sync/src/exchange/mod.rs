@@ -34,7 +34,8 @@ use std::time::Duration;
 pub use audit::{append_audit, read_audit};
 pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
-pub use candidate::{NewCandidate, contender, unread_contender};
+pub(crate) use candidate::NewCandidate;
+pub use candidate::{contender, unread_contender};
 pub use client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 pub use cluster::{ReadCluster, hosts_node};
 pub use departure::AwaitLockExpiry;
@@ -46,7 +47,7 @@ pub use message::{Created, Delivery, Found, Kind, Mode, NewNode, Read, Stat, ZkR
 pub use multi::{Multi, Write};
 pub use own_node::{UPDATE_TRIES_MAX, create_below_own, create_directory, create_own, update_own};
 pub use pipeline::Pipeline;
-pub use prepare::{Prepare, absent_nodes};
+pub use prepare::Prepare;
 pub use read::{
     Answer as ReadAnswer, Batch, Expected, ReadKind, ReadLimits, ReadMethod, SLOW_ROUND_TRIP, TreeReader,
 };

@@ -17,7 +17,7 @@ use crate::operation::{Absent, OpFault};
 const NOTHING: &[u8] = b"{}";
 
 /// Returns the hosts' node and treekeeper's own with the data to create them with, parents first.
-pub fn absent_nodes(hosts: Option<&Absent>, state: Option<&[u8]>) -> Vec<Absent> {
+pub(crate) fn absent_nodes(hosts: Option<&Absent>, state: Option<&[u8]>) -> Vec<Absent> {
     let node = |path: &'static str, data: &[u8]| (ZnodePath::fixed(path), data.to_vec());
     let mut nodes: Vec<Absent> = hosts.cloned().into_iter().collect();
     if let Some(data) = state {

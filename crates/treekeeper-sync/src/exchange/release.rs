@@ -24,7 +24,7 @@ impl Release {
     }
 
     /// Returns a best-effort release: a candidate that can't be deleted now disappears with the session.
-    pub fn best_effort(candidates: Vec<ZnodePath>) -> Release {
+    pub(crate) fn best_effort(candidates: Vec<ZnodePath>) -> Release {
         Release {
             left: candidates,
             delivery: Delivery::Try,

@@ -13,7 +13,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// An exchange that waits for our turn, and returns the lock holder if the deadline passes first.
 #[derive(Debug)]
-pub struct Turn {
+pub(crate) struct Turn {
     queue: Queue,
     ours: String,
     /// The deadline, by the exchange's clock.

@@ -159,7 +159,7 @@ impl Admission {
     }
 
     /// Returns whether a commit that has a whole failed change is refused.
-    pub fn holds_recurrence_in(&self, commit: &Revision) -> bool {
+    pub(crate) fn holds_recurrence_in(&self, commit: &Revision) -> bool {
         let is_named = self.named_failure.iter().any(|named| named.commit == *commit);
         self.holds_undone && !is_named && !self.retried.contains(commit)
     }
@@ -203,7 +203,7 @@ impl Admission {
 }
 
 /// Returns why a heal may not run: after a rollback, its commit is a step forward that no other gate refuses.
-pub fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option<Withheld> {
+pub(crate) fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option<Withheld> {
     let commit = &target.revision;
     let is_there = reading.current().as_ref() == Some(commit)
         || reading.version().is_ok_and(|version| version.is(commit))

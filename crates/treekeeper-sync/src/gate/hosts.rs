@@ -77,12 +77,12 @@ pub(super) fn missing(hosts: &[MissingHost]) -> Phrase {
 
 impl HostRules {
     /// Returns whether a sync has to read the roster and the rollout.
-    pub fn need_host_records(&self) -> bool {
+    pub(crate) fn need_host_records(&self) -> bool {
         self.expected != Expected::Live || !self.canaries.is_empty()
     }
 
     /// Returns whether a sync waits until this online host has converged.
-    pub fn waits_for(&self, host: &Host, reading: &ClusterReading) -> bool {
+    pub(crate) fn waits_for(&self, host: &Host, reading: &ClusterReading) -> bool {
         match &self.expected {
             Expected::Live => true,
             Expected::Seen { .. } => !is_drained(host, reading),
@@ -174,7 +174,7 @@ impl HostRules {
     }
 
     /// Returns whether an operator has drained every canary on the roster.
-    pub fn are_canaries_drained(&self, reading: &ClusterReading) -> bool {
+    pub(crate) fn are_canaries_drained(&self, reading: &ClusterReading) -> bool {
         let is_canary = |(name, known): &(&String, &RosterEntry)| self.is_canary(name, known.role.as_deref());
         roster(reading).any(|it| is_canary(&it))
             && !in_service(reading).any(|it| is_canary(&it))

@@ -14,7 +14,7 @@ pub struct SeenGenerations {
 
 impl SeenGenerations {
     /// Returns a blocker if the cluster has gone back to an older state.
-    pub fn blocker(&self, cluster: &ClusterReading) -> Option<Blocker> {
+    pub(crate) fn blocker(&self, cluster: &ClusterReading) -> Option<Blocker> {
         let generation = cluster.state.state()?.generation;
         let is_accepted = self.restored.is_some_and(|restored| generation > restored);
         // A cluster without a sync is a new one at the same address.

@@ -15,7 +15,7 @@ use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
 const PAUSES_AGE_MAX: SignedDuration = SignedDuration::from_secs(2);
 
 /// Reads the hosts, and runs the gates of a sync.
-pub async fn check_hosts(
+pub(crate) async fn check_hosts(
     run: &mut Run<'_>,
     reading: &mut Reading<'_>,
     commit: &Evaluated,
@@ -38,7 +38,11 @@ pub async fn check_hosts(
 }
 
 /// Runs the gates of a sync on the last reading.
-pub fn check_commit(run: &mut Run<'_>, reading: &mut Reading<'_>, commit: &Evaluated) -> Result<(), End> {
+pub(crate) fn check_commit(
+    run: &mut Run<'_>,
+    reading: &mut Reading<'_>,
+    commit: &Evaluated,
+) -> Result<(), End> {
     reading.grant_again(&commit.resolved.target.revision);
     let deployment = commit.deployment(reading);
     let versions = deployment.versions;
@@ -73,7 +77,7 @@ pub fn check_commit(run: &mut Run<'_>, reading: &mut Reading<'_>, commit: &Evalu
 }
 
 /// Ends an operation that yields to pauses if one forbids it.
-pub async fn check_pauses(
+pub(crate) async fn check_pauses(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     subject: &Subject<'_>,
@@ -103,7 +107,7 @@ pub async fn check_pauses(
 }
 
 /// Runs the gates of an edit: with another lock than the syncs take, it would not exclude them.
-pub fn check_edit(reading: &Reading<'_>) -> Result<(), End> {
+pub(crate) fn check_edit(reading: &Reading<'_>) -> Result<(), End> {
     match gate::other_lock(&reading.cluster, &reading.policy).or_else(|| gate::other_hosts(&reading.cluster))
     {
         Some(blocker) => Err(blocker.into()),

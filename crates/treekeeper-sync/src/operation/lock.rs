@@ -28,7 +28,7 @@ pub struct Lock {
 
 impl Lock {
     /// Notes that the lock was lost, and returns the end of the operation.
-    pub fn lose(&mut self, progress: &Progress<'_>) -> End {
+    pub(crate) fn lose(&mut self, progress: &Progress<'_>) -> End {
         self.is_lost = true;
         let failure = Failure::new("the cluster lock was lost while the plan was being applied");
         let failure = failure.with_code(Code::LOCK_LOST);
@@ -39,12 +39,12 @@ impl Lock {
     }
 
     /// Returns whether a transaction was rejected by its fence, which is its first operations.
-    pub fn has_failed_fence(&self, operation: usize, cause: &OpFault) -> bool {
+    pub(crate) fn has_failed_fence(&self, operation: usize, cause: &OpFault) -> bool {
         operation < self.candidates.len() && matches!(cause, OpFault::NoNode | OpFault::BadVersion)
     }
 
     /// Deletes the candidates in reverse order, so that the lock is free when the last transaction is applied.
-    pub fn release_ops(&self) -> Vec<Op> {
+    pub(crate) fn release_ops(&self) -> Vec<Op> {
         self.candidates
             .iter()
             .rev()
@@ -102,7 +102,7 @@ pub async fn acquire(run: &mut Run<'_>, reading: &Reading<'_>, subject: &Subject
 }
 
 /// Reads the cluster under the lock, and runs every gate again.
-pub async fn repeat_gates(
+pub(crate) async fn repeat_gates(
     run: &mut Run<'_>,
     reading: &mut Reading<'_>,
     subject: &mut Subject<'_>,

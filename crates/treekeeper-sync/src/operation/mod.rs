@@ -42,7 +42,7 @@ pub use jiff::Timestamp;
 use preview::overtaken;
 pub use preview::overtaken::OVERTAKEN;
 pub use read::unusable::unusable;
-pub use transactions::acl_phase::ACL_GROUP_MAX;
+pub(crate) use transactions::acl_phase::ACL_GROUP_MAX;
 pub use types::answer::{
     BarrierAnswer, CommitAnswer, Evaluation, Fetched, LockAnswer, OpFault, ServerCheckAnswer, Survey,
     ValidFiles,
@@ -60,10 +60,11 @@ pub use types::restricted::Restricted;
 pub use types::saving::{Backup, BackupRules, Store, Unsaved};
 pub use types::scope::Scope;
 pub use types::shell::{Absent, AbsentNodes, Depth, FilesRequest, Pending, Shell};
-pub use types::stale::{PREVIEW_OUTDATED, Stale};
+pub(crate) use types::stale::PREVIEW_OUTDATED;
+pub use types::stale::Stale;
 
 /// How often a plan is made again when the tree changes under it (docs/internals/protocol.md).
-pub const REPLANS_MAX: usize = 5;
+pub(crate) const REPLANS_MAX: usize = 5;
 
 /// The description of one sync, plan or edit.
 #[derive(Debug)]

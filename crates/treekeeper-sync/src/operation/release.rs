@@ -13,7 +13,7 @@ use super::run::{End, Run};
 use super::{Op, Store};
 
 /// Releases the lock if it is still ours, after removing a backup that was written ahead and is not needed.
-pub async fn release(
+pub(crate) async fn release(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     lock: Lock,

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// Takes a sync, a plan or an edit through its steps. The numbers are those of ARCHITECTURE.md.
-pub async fn take_steps(
+pub(crate) async fn take_steps(
     operation: &Operation,
     run: &mut Run<'_>,
     progress: &mut Progress<'_>,

@@ -183,7 +183,7 @@ pub fn escape(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns a line in a form that is safe for a terminal: escaped, cut, and with these parts of it masked.
-pub fn shown_line(line: &str, secrets: &[Range<usize>]) -> String {
+pub(crate) fn shown_line(line: &str, secrets: &[Range<usize>]) -> String {
     let mut masked = String::new();
     let mut end = 0;
     for secret in secrets {

@@ -66,7 +66,7 @@ fn too_many_bits() -> super::ExpressionError {
 ///
 /// # Errors
 /// Operands that are not numbers.
-pub fn unary(operator: &str, operand: &PyValue) -> EvalResult<PyValue> {
+pub(crate) fn unary(operator: &str, operand: &PyValue) -> EvalResult<PyValue> {
     if operator == "not" {
         return Ok(PyValue::Bool(!operand.is_true()));
     }
@@ -98,7 +98,7 @@ pub fn unary(operator: &str, operand: &PyValue) -> EvalResult<PyValue> {
 ///
 /// # Errors
 /// Types that do not mix, division by zero, limits, invalid format strings.
-pub fn binary(operator: &str, left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
+pub(crate) fn binary(operator: &str, left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
     if let (Some(left_number), Some(right_number)) = (number(left), number(right)) {
         // Bitwise operators on two booleans give a boolean; all other operators treat them as 0 and 1.
         if let (PyValue::Bool(left), PyValue::Bool(right)) = (left, right) {

@@ -63,7 +63,7 @@ fn characters(value: &PyValue) -> Option<Vec<u32>> {
 }
 
 /// Returns whether `left == right`.
-pub fn equal(left: &PyValue, right: &PyValue) -> bool {
+pub(crate) fn equal(left: &PyValue, right: &PyValue) -> bool {
     if let (PyValue::Int(left), PyValue::Int(right)) = (left, right) {
         return left == right;
     }
@@ -104,7 +104,7 @@ fn equal_dicts(left: &[(PyValue, PyValue)], right: &[(PyValue, PyValue)]) -> boo
 ///
 /// # Errors
 /// Values of different types have no order here (Python 2 sorts them by the names of their types).
-pub fn order(left: &PyValue, right: &PyValue) -> EvalResult<Option<Ordering>> {
+pub(crate) fn order(left: &PyValue, right: &PyValue) -> EvalResult<Option<Ordering>> {
     if let (Some(left), Some(right)) = (number(left), number(right)) {
         return Ok(compare_numbers(&left, &right));
     }
@@ -141,7 +141,7 @@ pub fn order(left: &PyValue, right: &PyValue) -> EvalResult<Option<Ordering>> {
 ///
 /// # Errors
 /// A value that is not a container, or incompatible types.
-pub fn contains(container: &PyValue, item: &PyValue) -> EvalResult<bool> {
+pub(crate) fn contains(container: &PyValue, item: &PyValue) -> EvalResult<bool> {
     match container {
         PyValue::List(items) | PyValue::Tuple(items) => {
             Ok(items.iter().any(|candidate| equal(candidate, item)))
@@ -203,7 +203,7 @@ fn finds<T: PartialEq>(text: &[T], part: &[T]) -> bool {
 ///
 /// # Errors
 /// Lists and dicts cannot be keys.
-pub fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
+pub(crate) fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
     // The first byte tags the kind of key. `1`, `1.0` and `True` are the same key.
     if let Some(number) = number(key) {
         let integer = match number {

@@ -47,17 +47,17 @@ impl ExpressionError {
 pub type EvalResult<T> = Result<T, ExpressionError>;
 
 /// Returns the error for types that an operator does not accept.
-pub fn type_error(message: impl Into<String>) -> ExpressionError {
+pub(crate) fn type_error(message: impl Into<String>) -> ExpressionError {
     ExpressionError::new(Code::WRONG_TYPES, message)
 }
 
 /// Returns the error for a number that cannot be computed.
-pub fn arithmetic(message: impl Into<String>) -> ExpressionError {
+pub(crate) fn arithmetic(message: impl Into<String>) -> ExpressionError {
     ExpressionError::new(Code::ARITHMETIC, message)
 }
 
 /// Returns the error for a limit; `what` names it and its value.
-pub fn limit(what: impl Into<String>) -> ExpressionError {
+pub(crate) fn limit(what: impl Into<String>) -> ExpressionError {
     ExpressionError::new(Code::VALUE_TOO_LARGE, what)
         .with_help("use a literal value instead of an expression, or make the value smaller")
 }

@@ -14,7 +14,7 @@ use super::sequence;
 use super::value::PyValue;
 
 /// Evaluates the tree of one expression.
-pub struct Evaluator {
+pub(crate) struct Evaluator {
     steps: usize,
     /// The size of the expression in bytes; a literal value may be as large as that.
     written: usize,

@@ -2,7 +2,7 @@
 
 /// The conversion.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum FloatConversion {
+pub(crate) enum FloatConversion {
     /// `%e`.
     Exponent,
     /// `%f`.
@@ -22,7 +22,7 @@ fn with_zeros(text: String, precision: usize) -> String {
 }
 
 /// Formats a float that is not negative; `alternate` (`#`) keeps the point and, in `%g`, the zeros.
-pub fn float_text(value: f64, shape: FloatConversion, precision: usize, alternate: bool) -> String {
+pub(crate) fn float_text(value: f64, shape: FloatConversion, precision: usize, alternate: bool) -> String {
     if !value.is_finite() {
         return if value.is_nan() {
             "nan".to_owned()
@@ -88,7 +88,7 @@ fn general_text(value: f64, wanted: usize, alternate: bool) -> String {
 }
 
 /// Returns `str(value)`: 12 significant digits, and `.0` where it would look like an integer.
-pub fn str_float(value: f64) -> String {
+pub(crate) fn str_float(value: f64) -> String {
     let sign = if value.is_sign_negative() && !value.is_nan() {
         "-"
     } else {

@@ -56,7 +56,7 @@ fn wrong(message: impl Into<String>) -> ExpressionError {
 ///
 /// # Errors
 /// Invalid format strings, arguments that are missing, left over or of the wrong type, limits.
-pub fn format(format: &PyValue, arguments: &PyValue) -> EvalResult<PyValue> {
+pub(crate) fn format(format: &PyValue, arguments: &PyValue) -> EvalResult<PyValue> {
     let first = match format {
         PyValue::Bytes(bytes) => {
             let points: Vec<u32> = bytes.iter().map(|byte| u32::from(*byte)).collect();

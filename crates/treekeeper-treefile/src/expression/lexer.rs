@@ -44,7 +44,7 @@ const OPERATORS: [&str; 34] = [
 ///
 /// # Errors
 /// Characters that begin no token, malformed numbers and strings.
-pub fn tokens(text: &str) -> EvalResult<Vec<Token>> {
+pub(crate) fn tokens(text: &str) -> EvalResult<Vec<Token>> {
     let bytes = text.as_bytes();
     // Most values that get here are a short list or a product: one allocation is enough for them.
     let mut tokens = Vec::with_capacity(bytes.len().min(7) + 1);
@@ -159,7 +159,7 @@ fn number_length(bytes: &[u8]) -> usize {
 
 /// Returns the value of decimal digits that certainly fit an int and don't begin with the 0 of an octal
 /// number.
-pub fn decimal(digits: &[u8]) -> Option<i64> {
+pub(crate) fn decimal(digits: &[u8]) -> Option<i64> {
     // 18 digits always fit 64 bits.
     if digits.is_empty() || digits.len() > 18 || (digits.len() > 1 && digits[0] == b'0') {
         return None;

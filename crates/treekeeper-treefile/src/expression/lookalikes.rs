@@ -8,7 +8,7 @@ use super::strings::length;
 
 /// Returns the first range of an expression in which `-` or `/` joins digits without blanks, which is common in text
 /// and rare in a computation.
-pub fn accidental_arithmetic(expression: &str) -> Option<Range<usize>> {
+pub(crate) fn accidental_arithmetic(expression: &str) -> Option<Range<usize>> {
     let bytes = expression.as_bytes();
     let mut at = 0;
     while at < bytes.len() {

@@ -10,14 +10,14 @@ use treekeeper_model::code::Code;
 use super::strings::literal_length;
 
 /// A misread part of an expression.
-pub struct MisreadPart {
+pub(crate) struct MisreadPart {
     pub kind: MisreadKind,
     pub span: Range<usize>,
 }
 
 /// The ways in which a part is misread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MisreadKind {
+pub(crate) enum MisreadKind {
     /// A date, a range or a telephone number without quotes.
     Arithmetic,
     /// A number with thousands separators or a decimal comma.
@@ -29,7 +29,7 @@ pub enum MisreadKind {
 }
 
 /// Returns whether a text can have a misread part; a cheap test.
-pub fn may_be_misread(text: &[u8]) -> bool {
+pub(crate) fn may_be_misread(text: &[u8]) -> bool {
     let is_digit = |at: usize| text.get(at).is_some_and(u8::is_ascii_digit);
     let joins_digits = |at: usize| at > 0 && is_digit(at - 1) && is_digit(at + 1);
     memchr::memchr3_iter(b'-', b'/', b',', text).any(joins_digits)
@@ -37,7 +37,7 @@ pub fn may_be_misread(text: &[u8]) -> bool {
 }
 
 /// Returns the misread parts of a valid expression.
-pub fn misread_parts(expression: &str) -> Vec<MisreadPart> {
+pub(crate) fn misread_parts(expression: &str) -> Vec<MisreadPart> {
     let bytes = expression.as_bytes();
     let mut parts = Vec::new();
     let mut at = 0;

@@ -10,7 +10,7 @@ mod evaluator;
 mod float_text;
 mod format;
 mod lexer;
-pub mod limits;
+pub(crate) mod limits;
 mod lookalikes;
 mod misread;
 mod parser;
@@ -22,9 +22,9 @@ mod tests;
 mod value;
 
 pub use error::ExpressionError;
-pub use lookalikes::accidental_arithmetic;
-pub use misread::{may_be_misread, misread_parts};
-pub use strings::{expression_end as end, literal_length};
+pub(crate) use lookalikes::accidental_arithmetic;
+pub(crate) use misread::{may_be_misread, misread_parts};
+pub(crate) use strings::{expression_end as end, literal_length};
 pub use value::PyValue;
 
 use treekeeper_model::code::Code;
@@ -44,7 +44,7 @@ pub fn evaluate(expression: &str) -> Result<PyValue, ExpressionError> {
 ///
 /// # Errors
 /// As [`evaluate`], and when no steps are left.
-pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyValue, ExpressionError> {
+pub(crate) fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyValue, ExpressionError> {
     let end = expression.len();
     // Give each error a span inside the expression. An unquoted date such as 2024-08-09 fails as an invalid
     // octal number, so it gets a more useful help text.
@@ -103,7 +103,7 @@ pub fn evaluate_property(
 ///
 /// # Errors
 /// As [`evaluate`], and bytes or characters that JSON cannot hold.
-pub fn text(literals: &str) -> Result<Text, ExpressionError> {
+pub(crate) fn text(literals: &str) -> Result<Text, ExpressionError> {
     match evaluate(literals)?.into_value()? {
         Value::String(text) => Ok(text),
         _ => Err(ExpressionError::new(Code::SYNTAX, "expected a string").at(0..literals.len())),

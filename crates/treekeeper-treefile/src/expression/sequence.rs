@@ -14,7 +14,7 @@ use super::value::PyValue;
 ///
 /// # Errors
 /// Bytes that are not ASCII.
-pub fn decode_ascii(bytes: &[u8]) -> EvalResult<Text> {
+pub(crate) fn decode_ascii(bytes: &[u8]) -> EvalResult<Text> {
     match bytes.iter().position(|byte| !byte.is_ascii()) {
         None => Ok(Text::from(String::from_utf8_lossy(bytes).into_owned())),
         Some(place) => Err(ExpressionError::new(
@@ -45,7 +45,7 @@ fn fits(bytes: usize) -> EvalResult<()> {
 ///
 /// # Errors
 /// Types that do not mix, limits.
-pub fn concatenate(left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
+pub(crate) fn concatenate(left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
     match (left, right) {
         (PyValue::Bytes(left), PyValue::Bytes(right)) => {
             fits(left.len() + right.len())?;
@@ -76,7 +76,7 @@ fn join_items(left: &[PyValue], right: &[PyValue]) -> EvalResult<Vec<PyValue>> {
 }
 
 /// Returns the error for an operator that these types do not support.
-pub fn mixed(operator: &str, left: &PyValue, right: &PyValue) -> ExpressionError {
+pub(crate) fn mixed(operator: &str, left: &PyValue, right: &PyValue) -> ExpressionError {
     let error = type_error(format!(
         "{} {operator} {} is not supported",
         left.type_name(),
@@ -93,7 +93,7 @@ pub fn mixed(operator: &str, left: &PyValue, right: &PyValue) -> ExpressionError
 ///
 /// # Errors
 /// Limits.
-pub fn repeat(sequence: &PyValue, times: &BigInt) -> EvalResult<PyValue> {
+pub(crate) fn repeat(sequence: &PyValue, times: &BigInt) -> EvalResult<PyValue> {
     let times = if times.is_negative() {
         0
     } else {
@@ -162,7 +162,7 @@ fn not_indexable(value: &PyValue) -> ExpressionError {
 ///
 /// # Errors
 /// Indexes out of range, missing keys, types without elements.
-pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
+pub(crate) fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
     if let PyValue::Dict(entries) = owner {
         // As in Python, an unhashable key, such as a list, is a type error and not a missing key.
         super::compare::hash_key(index)?;
@@ -198,7 +198,7 @@ pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
 ///
 /// # Errors
 /// Types without elements, bounds that are not integers, a step of zero.
-pub fn slice(owner: &PyValue, bounds: &[Option<PyValue>; 3]) -> EvalResult<PyValue> {
+pub(crate) fn slice(owner: &PyValue, bounds: &[Option<PyValue>; 3]) -> EvalResult<PyValue> {
     let length = length(owner).ok_or_else(|| not_indexable(owner))?;
     let bound = |value: &Option<PyValue>| match value {
         None | Some(PyValue::None) => Ok(None),

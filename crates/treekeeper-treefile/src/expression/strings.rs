@@ -12,7 +12,7 @@ use super::value::PyValue;
 ///
 /// # Errors
 /// A missing end quote and broken escapes; positions count from `at`.
-pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
+pub(crate) fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
     let bytes = text.as_bytes();
     // A prefix has at most two letters, so three are enough to rule one out.
     let letters = bytes
@@ -74,7 +74,7 @@ pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
 }
 
 /// Returns the length of the literal at the start of `text`, with its prefix, if one begins there and ends.
-pub fn literal_length(text: &str) -> Option<usize> {
+pub(crate) fn literal_length(text: &str) -> Option<usize> {
     let letters = text.bytes().take_while(u8::is_ascii_alphabetic).take(3).count();
     let is_prefix = matches!(
         text[..letters].to_ascii_lowercase().as_str(),
@@ -88,7 +88,7 @@ pub fn literal_length(text: &str) -> Option<usize> {
 }
 
 /// Returns the length of the literal that begins with the quote at the start of `text`, if it ends.
-pub fn length(text: &str) -> Option<usize> {
+pub(crate) fn length(text: &str) -> Option<usize> {
     let bytes = text.as_bytes();
     let quote = *bytes.first()?;
     let is_triple = bytes.starts_with(&[quote; 3]);
@@ -98,7 +98,7 @@ pub fn length(text: &str) -> Option<usize> {
 
 /// Returns where the expression at the start of `bytes` ends: at the first line end outside of triple quotes; `None` if
 /// triple quotes are never closed.
-pub fn expression_end(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn expression_end(bytes: &[u8]) -> Option<usize> {
     let line_end = |at: usize| memchr::memchr(b'\n', &bytes[at..]).map_or(bytes.len(), |length| at + length);
     let mut at = 0;
     while at < bytes.len() {

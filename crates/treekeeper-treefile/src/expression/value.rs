@@ -35,7 +35,7 @@ pub enum PyValue {
 
 impl PyValue {
     /// Returns the type's name as Python 2 spells it.
-    pub fn type_name(&self) -> &'static str {
+    pub(crate) fn type_name(&self) -> &'static str {
         match self {
             PyValue::None => "NoneType",
             PyValue::Bool(_) => "bool",
@@ -66,7 +66,7 @@ impl PyValue {
     }
 
     /// Returns the value of an int, a long or a bool.
-    pub fn integer(&self) -> Option<BigInt> {
+    pub(crate) fn integer(&self) -> Option<BigInt> {
         match self {
             PyValue::Bool(value) => Some(BigInt::from(u8::from(*value))),
             PyValue::Int(value) => Some(BigInt::from(*value)),
@@ -101,7 +101,7 @@ impl PyValue {
     }
 
     /// Returns the number of elements and of string bytes in the value, nested ones included.
-    pub fn size(&self) -> (usize, usize) {
+    pub(crate) fn size(&self) -> (usize, usize) {
         let sum = |sizes: &mut dyn Iterator<Item = (usize, usize)>| {
             sizes.fold((0, 0), |all: (usize, usize), one| {
                 (all.0.saturating_add(one.0), all.1.saturating_add(one.1))
@@ -147,7 +147,7 @@ impl PyValue {
     ///
     /// # Errors
     /// As [`PyValue::to_value`].
-    pub fn into_value(self) -> EvalResult<Value> {
+    pub(crate) fn into_value(self) -> EvalResult<Value> {
         Ok(match self {
             PyValue::None => Value::Null,
             PyValue::Bool(value) => Value::Bool(value),

@@ -18,7 +18,7 @@ const REASON_MAX: usize = 400;
 /// Runs the optional commands whose paths an applied plan wrote. A failure adds a warning to the receipt.
 ///
 /// Returns the name of each command that ran, with the reason if it failed.
-pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
+pub(crate) async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
     let mut results = Vec::new();
     let commit = commit_of(receipt);
     let operation = if receipt.is_restore { "restore" } else { "sync" };

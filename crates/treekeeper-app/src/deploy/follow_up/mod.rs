@@ -14,10 +14,10 @@ use treekeeper_sync::operation::Receipt;
 
 use super::syncer::Syncer;
 
-pub use commands::run_optional;
+pub(crate) use commands::run_optional;
 
 /// The runner of one cluster's steps, on one session.
-pub struct Steps<'a> {
+pub(crate) struct Steps<'a> {
     pub syncer: &'a Syncer,
     pub session: &'a Session,
     pub updates: &'a Updates,

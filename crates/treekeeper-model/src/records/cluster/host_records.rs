@@ -79,7 +79,7 @@ pub struct Drained {
 impl super::ClusterReading {
     /// Returns the faults of the roster, and of its entries for offline hosts. Only those show that a host is missing, or
     /// has vanished during a deploy.
-    pub fn roster_faults(&self) -> Vec<&RecordFault> {
+    pub(crate) fn roster_faults(&self) -> Vec<&RecordFault> {
         let Some(HostRecords { roster, .. }) = &self.host_records else {
             return Vec::new();
         };

@@ -35,7 +35,7 @@ impl HostsPath {
     }
 
     /// Returns whether the path is `/hosts`.
-    pub fn is_default(&self) -> bool {
+    pub(crate) fn is_default(&self) -> bool {
         self.0.as_str() == HOSTS_PATH
     }
 }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The only schema of the state node that this release writes and reads.
-pub const STATE_SCHEMA: u32 = 1;
+pub(crate) const STATE_SCHEMA: u32 = 1;
 /// How many outcomes of earlier transactions the state keeps (docs/internals/protocol.md, "Lost replies").
 pub const OUTCOMES_MAX: usize = 8;
 

@@ -7,7 +7,7 @@ use crate::{NodeData, Properties, Text, Value};
 /// How deep arrays and objects may be nested; anything deeper is not taken for JSON.
 ///
 /// Python 2 gives up at about the same depth, and reading recurses.
-pub const JSON_DEPTH_MAX: usize = 1_000;
+pub(crate) const JSON_DEPTH_MAX: usize = 1_000;
 
 /// Decodes a znode's data.
 pub fn decode(data: &[u8]) -> NodeData {

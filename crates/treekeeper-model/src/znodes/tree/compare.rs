@@ -112,7 +112,7 @@ impl<T> Tree<T> {
     }
 
     /// Returns the digest of everything below a node, if it is no leaf and was hashed.
-    pub fn digest_below(&self, id: NodeId) -> Option<&[u8; 32]> {
+    pub(crate) fn digest_below(&self, id: NodeId) -> Option<&[u8; 32]> {
         self.node(id).branch.as_ref()?.digest.get()
     }
 }

@@ -39,7 +39,7 @@ const ITEMS_MAX: usize = 30;
 const HINT_BYTES_MAX: usize = 1_000;
 
 /// Renders the plan as a pull request comment.
-pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> String {
+pub(crate) fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> String {
     let failure = match &receipt.outcome {
         Outcome::Planned | Outcome::InSync | Outcome::Applied | Outcome::Refused(_) => {
             return planned(receipt, view, reader);

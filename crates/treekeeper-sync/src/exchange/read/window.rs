@@ -47,7 +47,7 @@ impl Window {
     }
 
     /// Returns whether round trips cost more time than the server's work.
-    pub fn is_link_slow(&self) -> bool {
+    pub(crate) fn is_link_slow(&self) -> bool {
         match self.samples {
             0 => false,
             1..SAMPLES_MIN => self.round_trip_min > SLOW_ROUND_TRIP,
@@ -62,7 +62,7 @@ impl Window {
     }
 
     /// Widens or narrows the window by the sizes of the znodes in a reply.
-    pub fn adjust(&mut self, sizes: impl Iterator<Item = usize>) {
+    pub(crate) fn adjust(&mut self, sizes: impl Iterator<Item = usize>) {
         let mut reply_bytes = 0;
         for bytes in sizes {
             self.has_oversized_znode |= bytes > self.znode_bytes_max;

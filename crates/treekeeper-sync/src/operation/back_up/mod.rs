@@ -24,7 +24,7 @@ use super::transactions::acl_phase::probes;
 use super::{Backup, CommitAnswer, Commitment, Event, Op, Outcome, Unsaved};
 
 /// Backs up the data that the plan overwrites, and returns the plan's transactions, which may include that backup.
-pub async fn save(
+pub(crate) async fn save(
     run: &mut Run<'_>,
     reading: &mut Reading<'_>,
     subject: &Subject<'_>,

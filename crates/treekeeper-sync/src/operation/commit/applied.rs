@@ -14,7 +14,7 @@ use crate::operation::run::Run;
 use crate::operation::{Goal, Receipt};
 
 /// Completes the record of an applied plan, and reads its ACLs back, because some servers drop entries.
-pub async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, progress: &mut Progress<'_>) {
+pub(crate) async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, progress: &mut Progress<'_>) {
     progress.note_applied_backup();
     let Some(plan) = &progress.plan else { return };
     if matches!(reading.operation.goal, Goal::Edit(_)) {

@@ -30,7 +30,7 @@ enum CommitOutcome {
 /// Finds out which transactions were applied after a reply was lost, and plans the rest again if the lock is still ours.
 ///
 /// The barrier is a write on the same session: once it is answered, nothing is in flight, and the state shows the outcome.
-pub async fn read_after_barrier(
+pub(crate) async fn read_after_barrier(
     run: &mut Run<'_>,
     reading: &mut Reading<'_>,
     lock: &mut Lock,
@@ -80,7 +80,7 @@ pub async fn read_after_barrier(
 }
 
 /// Finds out the same on a new session, once the old candidates are gone and no transaction can still be applied.
-pub async fn read_on_new_session(
+pub(crate) async fn read_on_new_session(
     run: &mut Run<'_>,
     reading: &mut Reading<'_>,
     lock: &mut Lock,

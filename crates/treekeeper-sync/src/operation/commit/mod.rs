@@ -1,7 +1,7 @@
 //! Step 8: the plan's transactions are sent, and a rejection is traced to its cause.
 
 mod applied;
-pub mod lost_reply;
+pub(crate) mod lost_reply;
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use super::transactions::acl_phase::is_probe;
 use super::{CommitAnswer, Commitment, Denial, OpFault, Right};
 use crate::gate::Blocker;
 
-pub use applied::report_applied;
+pub(crate) use applied::report_applied;
 
 /// Sends the transactions.
-pub async fn send(
+pub(crate) async fn send(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     commitment: Arc<Commitment>,

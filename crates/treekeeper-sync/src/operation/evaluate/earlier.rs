@@ -34,14 +34,14 @@ pub struct IntermediateCommits {
 
 impl EarlierCommits {
     /// Returns the trees of all commits that were read.
-    pub fn all_read(&self) -> impl Iterator<Item = &Arc<DesiredTree>> {
+    pub(crate) fn all_read(&self) -> impl Iterator<Item = &Arc<DesiredTree>> {
         self.trees.values().flatten()
     }
 }
 
 impl Evaluated {
     /// Reads an earlier commit, which may be invalid, or gone from a rewritten history.
-    pub async fn read_earlier(
+    pub(crate) async fn read_earlier(
         &mut self,
         run: &mut Run<'_>,
         reading: &Reading<'_>,
@@ -67,19 +67,19 @@ impl<'a> Deployment<'a> {
 
     /// Returns the deployed tree, if it was read. It comes from the last commit that was synced: a force push may have
     /// replaced the deployed commit with one that has the same tree.
-    pub fn deployed_tree(&self) -> Option<&'a Arc<DesiredTree>> {
+    pub(crate) fn deployed_tree(&self) -> Option<&'a Arc<DesiredTree>> {
         self.tree_of(&self.cluster.current()?)
     }
 
     /// Returns the first of these commits that has not been read yet.
-    pub fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
+    pub(crate) fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
         let is_unread =
             |commit: &Revision| *commit != self.target.revision && !self.earlier.trees.contains_key(commit);
         revisions.into_iter().find(is_unread)
     }
 
     /// Returns the commits whose syncs were interrupted since the last complete one.
-    pub fn interrupted_commits(&self) -> Vec<Revision> {
+    pub(crate) fn interrupted_commits(&self) -> Vec<Revision> {
         let state = self.cluster.state.state();
         let applying = state.filter(|state| state.phase == Phase::Applying);
         let all = applying
@@ -99,7 +99,7 @@ impl<'a> Deployment<'a> {
     }
 
     /// Returns the trees that the live tree was deployed from; empty unless all of them can be read from git.
-    pub fn earlier_trees(&self) -> Vec<DesiredTree> {
+    pub(crate) fn earlier_trees(&self) -> Vec<DesiredTree> {
         let interrupted = self.interrupted_commits();
         if self.is_history_lost() || interrupted.len() > REMEMBERED_MAX {
             return Vec::new();
@@ -123,7 +123,7 @@ impl<'a> Deployment<'a> {
 
     /// Returns whether the branch may no longer have the deployed commit, as after a force push. A sync of a named
     /// commit does not read the branch.
-    pub fn is_deployed_commit_dropped(&self) -> bool {
+    pub(crate) fn is_deployed_commit_dropped(&self) -> bool {
         match self.target.relation.as_ref().map(|(relation, _)| relation) {
             None | Some(Relation::Same | Relation::Forward) => false,
             Some(Relation::Backward | Relation::Diverged) => self.policy.intent != Intent::Rollback,
@@ -170,7 +170,7 @@ impl<'a> Deployment<'a> {
     }
 
     /// Returns the target's tree with the ownership that counts for this sync.
-    pub fn with_left_ownership(&self, desired: &DesiredTree) -> DesiredTree {
+    pub(crate) fn with_left_ownership(&self, desired: &DesiredTree) -> DesiredTree {
         let left = self.owners_left().into_iter();
         DesiredTree {
             ownership: left.fold(desired.ownership.clone(), |all, (_, more)| all.with(more)),
@@ -180,7 +180,7 @@ impl<'a> Deployment<'a> {
 
     /// Returns the rolled-back commits to record in the state: their ownership holds for as long as the target stays
     /// deployed.
-    pub fn left_from_now_on(&self) -> Option<LeftCommits> {
+    pub(crate) fn left_from_now_on(&self) -> Option<LeftCommits> {
         let left = self.owners_left().into_iter().take(REMEMBERED_MAX);
         let commits: Vec<Revision> = left.map(|(commit, _)| commit).collect();
         (!commits.is_empty()).then(|| LeftCommits {
@@ -190,12 +190,12 @@ impl<'a> Deployment<'a> {
     }
 
     /// Returns the target's tree as it is compared with the live one.
-    pub fn planned_tree(&self, desired: &DesiredTree) -> DesiredTree {
+    pub(crate) fn planned_tree(&self, desired: &DesiredTree) -> DesiredTree {
         self.comparable(&self.with_left_ownership(desired))
     }
 
     /// Returns a tree under the redaction that the live tree was read with, if any.
-    pub fn comparable(&self, tree: &DesiredTree) -> DesiredTree {
+    pub(crate) fn comparable(&self, tree: &DesiredTree) -> DesiredTree {
         let redacted = self
             .redaction
             .as_ref()
@@ -204,12 +204,12 @@ impl<'a> Deployment<'a> {
     }
 
     /// Returns a commit whose ownership must be known before the tree is read.
-    pub fn unread_left(&self) -> Option<Revision> {
+    pub(crate) fn unread_left(&self) -> Option<Revision> {
         self.first_unread(self.left_commits())
     }
 
     /// Returns a commit that can have written the live tree, or that Solr has loaded last, and that has not been read.
-    pub fn unread_origin(&self) -> Option<Revision> {
+    pub(crate) fn unread_origin(&self) -> Option<Revision> {
         let deployed = self.cluster.current()?;
         self.first_unread(
             [deployed]

@@ -21,7 +21,7 @@ use crate::operation::{Mode, Receipt};
 const REASONS_MAX: usize = 5;
 
 /// Returns the digest in the state if the commit only encrypts the deployed files anew, which only their plaintext shows.
-pub async fn reencrypted_digest(
+pub(crate) async fn reencrypted_digest(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     commit: &mut Evaluated,
@@ -51,7 +51,7 @@ pub async fn reencrypted_digest(
 
 impl Deployment<'_> {
     /// Returns the znodes that hold decrypted data now, or will after this operation, or ever did.
-    pub fn secret_paths(&self) -> SecretPaths {
+    pub(crate) fn secret_paths(&self) -> SecretPaths {
         let mut paths = self.cluster.state.decrypted();
         let trees = [self.desired].into_iter().chain(self.earlier.all_read());
         paths.add(trees.flat_map(|tree| &*tree.encrypted));
@@ -66,7 +66,7 @@ impl Deployment<'_> {
     }
 
     /// Returns a tree in which the uncompared znodes are only created, and never changed or deleted.
-    pub fn without_uncompared(&self, mut tree: DesiredTree) -> DesiredTree {
+    pub(crate) fn without_uncompared(&self, mut tree: DesiredTree) -> DesiredTree {
         let rule =
             |glob: &String| OwnershipRule::parse(glob, Share::CreateOnly, RuleSource::Configuration).ok();
         let rules: Vec<_> = self.uncompared(&tree).iter().filter_map(rule).collect();
@@ -78,7 +78,7 @@ impl Deployment<'_> {
 
     /// Returns a failure if the plan would replace decrypted data with ciphertext, in the same znode or in a
     /// new sibling. That happens when an encrypted file no longer matches an `[[encrypted]]` rule.
-    pub fn replaces_decrypted(&self, plan: &Plan) -> Option<Failure> {
+    pub(crate) fn replaces_decrypted(&self, plan: &Plan) -> Option<Failure> {
         let desired = self.desired;
         let decrypted = self.cluster.state.decrypted();
         if decrypted.is_empty() {
@@ -116,7 +116,7 @@ impl Deployment<'_> {
     }
 
     /// Returns why a sync fails without the plaintext of a file; a plan only warns.
-    pub fn lacks_plaintext(&self, receipt: &mut Receipt) -> Option<Failure> {
+    pub(crate) fn lacks_plaintext(&self, receipt: &mut Receipt) -> Option<Failure> {
         let desired = self.desired;
         let faults = desired.encrypted.values().rev();
         let faults: BTreeMap<&str, &str> = faults

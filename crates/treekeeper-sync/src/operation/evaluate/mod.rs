@@ -1,6 +1,6 @@
 //! Step 3: the desired tree of the commit.
 
-pub mod earlier;
+pub(crate) mod earlier;
 mod encrypted;
 mod roots;
 
@@ -58,7 +58,7 @@ pub struct Deployment<'a> {
 }
 
 /// Reads and checks the files of the commit.
-pub async fn read_files(
+pub(crate) async fn read_files(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     resolved: Resolved,
@@ -119,7 +119,7 @@ pub async fn read_files(
 
 impl Deployment<'_> {
     /// Returns whether the plan is against the base of a pull request instead of a cluster.
-    pub fn is_against_base(&self) -> bool {
+    pub(crate) fn is_against_base(&self) -> bool {
         self.redaction.is_some_and(Redaction::is_none)
     }
 }

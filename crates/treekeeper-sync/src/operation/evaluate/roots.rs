@@ -13,7 +13,7 @@ use crate::operation::read::unusable::reserved_for_hosts;
 
 impl Deployment<'_> {
     /// Returns the managed roots of the commit, for the state; `before` has them nearly always.
-    pub fn managed_roots(&self, before: &ClusterState) -> RootNames {
+    pub(crate) fn managed_roots(&self, before: &ClusterState) -> RootNames {
         let desired = self.desired;
         let trimmed = desired
             .roots
@@ -28,7 +28,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the managed roots of earlier commits that this one doesn't define.
-    pub fn possible_orphans(&self) -> BTreeSet<Box<str>> {
+    pub(crate) fn possible_orphans(&self) -> BTreeSet<Box<str>> {
         let Some(state) = self.cluster.state.state() else {
             return BTreeSet::new();
         };
@@ -65,7 +65,7 @@ impl Deployment<'_> {
     }
 
     /// Returns a failure if the files define the configured hosts znode. The parser already rejects the default one.
-    pub fn defines_hosts(&self) -> Option<Failure> {
+    pub(crate) fn defines_hosts(&self) -> Option<Failure> {
         let hosts = &self.cluster.hosts_path;
         let mut roots = self.desired.roots_near(hosts.path());
         let defines = roots.any(|(root, _)| ZnodePath::root().join(root).is_within(hosts.path()));
@@ -75,7 +75,7 @@ impl Deployment<'_> {
     /// Returns the failure for a commit without tree files: most likely the configured directory is wrong.
     ///
     /// If earlier commits had tree files, pruning decides about their znodes instead.
-    pub fn lacks_tree_files(&self) -> Option<Failure> {
+    pub(crate) fn lacks_tree_files(&self) -> Option<Failure> {
         let revision = &self.target.revision;
         let is_deployed = self.cluster.deployed().as_ref() == Some(revision);
         if !self.files.names.is_empty() || is_deployed || !self.possible_orphans().is_empty() {
@@ -93,7 +93,7 @@ impl Deployment<'_> {
     /// warns if an earlier commit already owned it.
     ///
     /// Mounts have their own setting to allow this.
-    pub fn owns_run_time_data(&self, receipt: &mut Receipt) -> Option<Failure> {
+    pub(crate) fn owns_run_time_data(&self, receipt: &mut Receipt) -> Option<Failure> {
         let desired = self.desired;
         let near = RUN_TIME_ROOTS.iter().flat_map(|known| desired.roots_near(known));
         // Only `Trim` roots are dangerous, since a sync deletes their undefined znodes. Overlays do not.

@@ -1,7 +1,7 @@
 //! Step 2: the commit to deploy, and its relation to the deployed one.
 
 mod source;
-pub mod versions;
+pub(crate) mod versions;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::FileRemedy;
@@ -31,7 +31,7 @@ pub struct Refetches {
 
 impl Resolved {
     /// Returns the commit beside the versions in a cluster.
-    pub fn versions<'a>(&'a self, reading: &'a Reading<'_>) -> Versions<'a> {
+    pub(crate) fn versions<'a>(&'a self, reading: &'a Reading<'_>) -> Versions<'a> {
         Versions {
             options: &reading.operation.options,
             policy: &reading.policy,
@@ -46,7 +46,7 @@ impl Resolved {
 }
 
 /// Fetches the commit, and ends the sync if it is deployed already.
-pub async fn resolve(
+pub(crate) async fn resolve(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     mut refetches: Refetches,
@@ -93,7 +93,7 @@ pub async fn resolve(
 }
 
 /// Returns the relation of the target to the deployed commit.
-pub async fn relate(
+pub(crate) async fn relate(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     deployed: &Revision,
@@ -120,7 +120,7 @@ pub async fn relate(
 }
 
 /// Returns whether another syncer may have deployed a commit that is newer than the fetch.
-pub fn may_be_outdated(relation: Relation, options: &SyncOptions) -> bool {
+pub(crate) fn may_be_outdated(relation: Relation, options: &SyncOptions) -> bool {
     matches!(relation, Relation::Backward | Relation::Unknown) && options.wanted == CommitChoice::Newest
 }
 

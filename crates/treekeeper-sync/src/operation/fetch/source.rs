@@ -11,7 +11,7 @@ use crate::operation::{FilesRequest, Scope, ValidFiles};
 
 impl Versions<'_> {
     /// Returns whether the commit is from another branch than the cluster has recorded.
-    pub fn changes_branch(&self) -> bool {
+    pub(crate) fn changes_branch(&self) -> bool {
         let recorded = self.cluster.state.state().and_then(|state| state.branch.as_ref());
         let ours = self.target.branch.as_ref();
         recorded
@@ -20,7 +20,7 @@ impl Versions<'_> {
     }
 
     /// Returns the directory from which the target was deployed, if it lies before a move of the files.
-    pub fn find_former_path(&self) -> Option<String> {
+    pub(crate) fn find_former_path(&self) -> Option<String> {
         let state = self.cluster.state.state()?;
         let target = self.target;
         if state.other_meaning(&target.meaning).is_some() {
@@ -36,13 +36,13 @@ impl Versions<'_> {
     }
 
     /// Returns the settings with which the target is read.
-    pub fn target_meaning(&self) -> Meaning {
+    pub(crate) fn target_meaning(&self) -> Meaning {
         let configured = &self.target.meaning;
         configured.at(self.former_path.unwrap_or(&configured.path))
     }
 
     /// Returns the directory of the deployed commit, if the settings differ in nothing else.
-    pub fn moved_from(&self) -> Option<&str> {
+    pub(crate) fn moved_from(&self) -> Option<&str> {
         let recorded = self.cluster.state.state()?.meaning.as_ref()?;
         let target = self.target;
         let has_moved = *recorded != target.meaning && *recorded == target.meaning.at(&recorded.path);
@@ -51,7 +51,7 @@ impl Versions<'_> {
     }
 
     /// Returns the request for the files of a commit, in the directory that they had then.
-    pub fn files_request(&self, revision: Revision, prefetch: Scope) -> FilesRequest {
+    pub(crate) fn files_request(&self, revision: Revision, prefetch: Scope) -> FilesRequest {
         let path = if revision == self.target.revision {
             self.former_path.map(str::to_owned)
         } else if [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone())) {
@@ -83,7 +83,11 @@ impl Versions<'_> {
     }
 
     /// Reads the files of another commit than the target; `None` if they are invalid, or gone from a rewritten history.
-    pub async fn read_other(&self, run: &mut Run<'_>, revision: Revision) -> Result<Option<ValidFiles>, End> {
+    pub(crate) async fn read_other(
+        &self,
+        run: &mut Run<'_>,
+        revision: Revision,
+    ) -> Result<Option<ValidFiles>, End> {
         let request = self.files_request(revision, Scope::default());
         match run.shell.read_files(request).await {
             Ok(evaluation) => Ok(evaluation.ok()),
@@ -95,7 +99,7 @@ impl Versions<'_> {
     }
 
     /// Records the target's branch and directory.
-    pub fn note_source(&self, state: &mut ClusterState) {
+    pub(crate) fn note_source(&self, state: &mut ClusterState) {
         let target = self.target;
         if let Some(branch) = &target.branch {
             state.branch = Some(branch.name.clone());

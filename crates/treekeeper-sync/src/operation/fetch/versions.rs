@@ -27,14 +27,14 @@ pub struct Versions<'a> {
 
 impl Versions<'_> {
     /// Returns whether a sync ends without reading the files and the tree, since the version is equal.
-    pub fn is_already_deployed(&self) -> bool {
+    pub(crate) fn is_already_deployed(&self) -> bool {
         let revision = &self.target.revision;
         let is_known = self.cluster.version().is_ok_and(|version| version.is(revision));
         (is_known || self.stays_at().is_some()) && self.is_finished() && !self.compares_at_equal_version()
     }
 
     /// Returns whether there may be something to do at an equal version.
-    pub fn compares_at_equal_version(&self) -> bool {
+    pub(crate) fn compares_at_equal_version(&self) -> bool {
         let revision = &self.target.revision;
         let state = self.cluster.state.state();
         let is_requested = match self.policy.intent {
@@ -93,7 +93,7 @@ impl Versions<'_> {
     }
 
     /// Returns whether the deployed tree comes from a sync that read the same repository with other settings.
-    pub fn is_other_meaning(&self) -> bool {
+    pub(crate) fn is_other_meaning(&self) -> bool {
         gate::other_meaning(self.cluster, self.target).is_some()
     }
 
@@ -131,7 +131,7 @@ impl Versions<'_> {
     }
 
     /// Returns the commit that `/hosts` names when the sync is done.
-    pub fn deployed_revision(&self) -> Revision {
+    pub(crate) fn deployed_revision(&self) -> Revision {
         self.stays_at().unwrap_or_else(|| self.target.revision.clone())
     }
 
@@ -160,7 +160,7 @@ impl Versions<'_> {
     }
 
     /// Returns whether the sync only has to record the commit, without reading the tree.
-    pub fn only_notes(&self) -> bool {
+    pub(crate) fn only_notes(&self) -> bool {
         self.options.mode != Mode::Plan
             && (self.stays_at().is_some() || self.changes_branch())
             && self.is_finished()
@@ -168,14 +168,14 @@ impl Versions<'_> {
     }
 
     /// Returns whether the commit was noted already.
-    pub fn is_noted(&self) -> bool {
+    pub(crate) fn is_noted(&self) -> bool {
         let state = self.cluster.state.state();
         state.is_some_and(|state| state.has_seen(&self.target.revision))
     }
 }
 
 /// Returns whether the cluster is pinned at this very commit.
-pub fn is_pinned_at(state: &ClusterState, commit: &Revision) -> bool {
+pub(crate) fn is_pinned_at(state: &ClusterState, commit: &Revision) -> bool {
     state.pinned.as_ref().is_some_and(|pin| pin.commit == *commit)
 }
 

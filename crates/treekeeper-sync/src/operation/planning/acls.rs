@@ -29,7 +29,7 @@ use crate::operation::run::{End, Run};
 use crate::operation::{AclLineage, Goal, Operation, Receipt, Scope};
 
 /// The result of checking a plan's ACLs.
-pub struct AclOutcome {
+pub(crate) struct AclOutcome {
     pub blockers: Vec<Blocker>,
     /// The identities of `self`, if the commit has rules.
     pub identities: Option<Vec<String>>,
@@ -70,7 +70,7 @@ struct AclReads {
 }
 
 /// Reads the identities and the ACLs that a plan depends on, if any, and adds its ACL changes.
-pub async fn check(
+pub(crate) async fn check(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     deployment: Option<Deployment<'_>>,

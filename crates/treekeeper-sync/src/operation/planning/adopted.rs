@@ -20,7 +20,7 @@ use crate::operation::evaluate::Deployment;
 
 impl Deployment<'_> {
     /// Changes the plan of an automatic rollback so that it returns adopted znodes to their earlier state.
-    pub fn put_back_adopted(&self, plan: &mut Plan, live: &LiveTree) {
+    pub(crate) fn put_back_adopted(&self, plan: &mut Plan, live: &LiveTree) {
         let Some((target, failed)) = self.undone_trees() else {
             return;
         };
@@ -100,7 +100,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the saved ACLs of the adopted znodes that a plan creates again.
-    pub fn adopted_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
+    pub(crate) fn adopted_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
         let originals = self.adopted_originals().into_iter();
         let is_created = |original: &OriginalZnode| {
             plan.parts()

@@ -20,7 +20,7 @@ enum Unused {
 
 impl<'a> Deployment<'a> {
     /// Returns the entries of a commit that the cluster advances to.
-    pub fn declared_allowances(&self) -> &'a [Allowance] {
+    pub(crate) fn declared_allowances(&self) -> &'a [Allowance] {
         if self.advances() {
             &self.desired.allowances
         } else {
@@ -57,7 +57,7 @@ impl<'a> Deployment<'a> {
 
     /// Returns the violations of the delete budget, without the deletions that entries cover, and suggests the
     /// entries that the commit lacks.
-    pub fn over_budget(&self, plan: &Plan, receipt: &mut Receipt) -> Vec<OverBudget> {
+    pub(crate) fn over_budget(&self, plan: &Plan, receipt: &mut Receipt) -> Vec<OverBudget> {
         let is_suggested = |orphan: &&Orphan| {
             receipt
                 .missing_allowances
@@ -109,7 +109,7 @@ impl<'a> Deployment<'a> {
     }
 
     /// Records the entries that take effect, and explains the others where the plan would need them.
-    pub fn report_allowances(&self, plan: &mut Plan, solr: &SolrCheck, receipt: &mut Receipt) {
+    pub(crate) fn report_allowances(&self, plan: &mut Plan, solr: &SolrCheck, receipt: &mut Receipt) {
         receipt.missing_allowances.clear();
         receipt.allow_from_git.clone_from(&self.options.allow_from_git);
         let mut reindexed = solr.reindexed.clone();

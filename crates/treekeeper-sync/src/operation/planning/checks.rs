@@ -152,7 +152,7 @@ fn check_obstacles(plan: &Plan) -> Result<(), End> {
 }
 
 /// Returns a blocker for each protected glob that the plan's deletions match.
-pub fn protected(plan: &Plan) -> Vec<Blocker> {
+pub(crate) fn protected(plan: &Plan) -> Vec<Blocker> {
     let mut blockers: Vec<Blocker> = Vec::new();
     for found in &plan.protected {
         let same = blockers.iter_mut().find_map(|blocker| match blocker {
@@ -173,7 +173,7 @@ pub fn protected(plan: &Plan) -> Vec<Blocker> {
 }
 
 /// Returns the blockers for deletions that are not protected but need an explicit grant.
-pub fn losses(
+pub(crate) fn losses(
     reading: &Reading<'_>,
     deployment: Option<Deployment<'_>>,
     plan: &Plan,
@@ -278,7 +278,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the change that the last rollback has undone, unless it has failed or this sync cannot bring it back.
-    pub fn change_undone_by_hand(&self) -> Option<UndoneChange> {
+    pub(crate) fn change_undone_by_hand(&self) -> Option<UndoneChange> {
         let change = UndoneChange::of_last_rollback(self.cluster)?;
         let has_failed = self
             .options
@@ -291,7 +291,7 @@ impl Deployment<'_> {
     }
 
     /// Returns a warning for each commit whose undone znodes this one brings back, unless that gets it refused.
-    pub fn recurrence_warnings(&self) -> Vec<String> {
+    pub(crate) fn recurrence_warnings(&self) -> Vec<String> {
         let is_held = self.options.admission.holds_recurrence_in(&self.target.revision)
             && self.recurrences.iter().any(|recurrence| recurrence.is_whole);
         if is_held {

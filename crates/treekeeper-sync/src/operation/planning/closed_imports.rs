@@ -23,7 +23,11 @@ struct MarkedWrite {
 }
 
 /// Restricts the marked znodes that a plan creates to our identity, and returns the reasons to refuse the plan.
-pub async fn check(run: &mut Run<'_>, operation: &Operation, plan: &mut Plan) -> Result<Vec<Blocker>, End> {
+pub(crate) async fn check(
+    run: &mut Run<'_>,
+    operation: &Operation,
+    plan: &mut Plan,
+) -> Result<Vec<Blocker>, End> {
     let writes = marked_writes(&marks(operation), plan);
     if writes.is_empty() {
         return Ok(Vec::new());

@@ -20,7 +20,11 @@ use crate::operation::{Event, Mode, Scope};
 const BETWEEN_MAX: usize = 50;
 
 /// Returns the part of the live tree that a sync reads, which depends on the ownership rules of rolled-back commits.
-pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evaluated) -> Result<Scope, End> {
+pub(crate) async fn scope(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    commit: &mut Evaluated,
+) -> Result<Scope, End> {
     while let Some(left) = commit.deployment(reading).unread_left() {
         commit.read_earlier(run, reading, left.clone()).await?;
         if commit.deployment(reading).tree_of(&left).is_none() {
@@ -56,7 +60,7 @@ pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evalua
 }
 
 /// Computes the changes. They show which earlier commits are needed, and are computed again after each is read.
-pub async fn changes(
+pub(crate) async fn changes(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     commit: &mut Evaluated,
@@ -131,7 +135,7 @@ fn needed_commit(
 
 impl Deployment<'_> {
     /// Returns the part of the live tree to read, as far as the commits that were read so far determine it.
-    pub fn read_scope(&self) -> Scope {
+    pub(crate) fn read_scope(&self) -> Scope {
         let ownership = self.with_left_ownership(self.desired).ownership;
         self.sync_scope().ignoring(&ownership)
     }
@@ -186,7 +190,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the protections for the plan, once the deployed commit's tree is known.
-    pub fn protections(&self, globs: &[Protection]) -> Option<Protections> {
+    pub(crate) fn protections(&self, globs: &[Protection]) -> Option<Protections> {
         let deployed = match self.cluster.deployed() {
             _ if globs.is_empty() => return None,
             Some(_) => Arc::clone(self.deployed_tree()?),

@@ -33,7 +33,7 @@ pub struct SolrCheck {
 }
 
 /// Checks a plan against the collections, and asks Solr for their fields if a finding depends on them.
-pub async fn check(
+pub(crate) async fn check(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     deployment: Option<Deployment<'_>>,
@@ -288,7 +288,7 @@ impl SolrCheck {
 
 impl Deployment<'_> {
     /// Leaves the files that Solr's APIs wrote in mounted configsets. They are not drift.
-    pub fn keep_api_files(&self, plan: &mut Plan) {
+    pub(crate) fn keep_api_files(&self, plan: &mut Plan) {
         let desired = self.desired;
         let commits: Vec<_> = self
             .cluster

@@ -13,7 +13,7 @@ use crate::operation::evaluate::Deployment;
 
 impl Deployment<'_> {
     /// Removes other clients' znodes from a plan, and marks the changes that would overwrite their writes.
-    pub fn spare_other_writes(&self, plan: &mut Plan, commits: DriftCheck<'_>, live: &LiveTree) {
+    pub(crate) fn spare_other_writes(&self, plan: &mut Plan, commits: DriftCheck<'_>, live: &LiveTree) {
         // Leave the znodes that no commit defined, and those that this commit does not change, unless the
         // operator asked to overwrite them.
         let extra = plan.changes.iter().filter(|change| commits.is_extra(change));
@@ -40,7 +40,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the trees of the skipped commits that have been read.
-    pub fn trees_between(&self) -> Vec<DesiredTree> {
+    pub(crate) fn trees_between(&self) -> Vec<DesiredTree> {
         if self.between_ends().is_none() || self.between_ends() != self.earlier.between.ends {
             return Vec::new();
         }
@@ -53,7 +53,7 @@ impl Deployment<'_> {
     }
 
     /// Returns whether `--overwrite` names the znode of a change, or a znode that needs it as a parent.
-    pub fn may_overwrite(&self, change: &Change) -> bool {
+    pub(crate) fn may_overwrite(&self, change: &Change) -> bool {
         self.policy.overrides.overwrite.iter().any(|named| match change {
             Change::Create { path, .. } => named.is_within(path),
             Change::Set { path, .. } | Change::Delete { path, .. } => named == path,
@@ -61,7 +61,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the deployed and the new commit, if the new one descends from the deployed one.
-    pub fn between_ends(&self) -> Option<(Revision, Revision)> {
+    pub(crate) fn between_ends(&self) -> Option<(Revision, Revision)> {
         match &self.target.relation {
             Some((Relation::Forward, deployed)) => Some((deployed.clone(), self.target.revision.clone())),
             _ => None,
@@ -69,7 +69,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the conflicts that keep a plan from being applied.
-    pub fn refused_conflicts(&self, plan: &Arc<Plan>, live: &LiveTree) -> Option<Blocker> {
+    pub(crate) fn refused_conflicts(&self, plan: &Arc<Plan>, live: &LiveTree) -> Option<Blocker> {
         if plan.refused_conflicts.is_empty() {
             return None;
         }

@@ -27,7 +27,7 @@ pub struct AclWrites {
 }
 
 /// The inputs that decide whether a deleted znode would get its ACL back anyway.
-pub struct Deletions<'a> {
+pub(crate) struct Deletions<'a> {
     pub operation: &'a Operation,
     pub lineage: &'a AclLineage,
     /// The rules of the deployed commit.
@@ -78,7 +78,7 @@ pub async fn read_lineage(
 }
 
 /// Returns the earlier ACLs of the znodes that a plan creates, and of their ancestors.
-pub fn remembered(
+pub(crate) fn remembered(
     plan: &Plan,
     lineage: &AclLineage,
     deployment: Option<Deployment<'_>>,

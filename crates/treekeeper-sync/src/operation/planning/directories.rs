@@ -15,7 +15,7 @@ use crate::operation::evaluate::Deployment;
 
 impl Deployment<'_> {
     /// Returns a commit that must be read to know what a former root at or in a directory consisted of.
-    pub fn unread_for_directories(&self) -> Option<Revision> {
+    pub(crate) fn unread_for_directories(&self) -> Option<Revision> {
         if self.desired.directories.is_empty() {
             return None;
         }
@@ -41,7 +41,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the live znodes to delete for each removed file, by its root.
-    pub fn removed_files(&self, live: &LiveTree) -> BTreeMap<Box<str>, BTreeSet<ZnodePath>> {
+    pub(crate) fn removed_files(&self, live: &LiveTree) -> BTreeMap<Box<str>, BTreeSet<ZnodePath>> {
         let mut removed: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         if self.desired.directories.is_empty() || self.options.within.is_some() {
             return removed;
@@ -78,7 +78,7 @@ impl Deployment<'_> {
     /// Returns a blocker if a deployed file is skipped now, while another layer keeps its znode managed.
     ///
     /// Without another layer the znode becomes an orphan, and loses nothing.
-    pub fn skipped_layer_file(&self, plan: &Plan) -> Option<Blocker> {
+    pub(crate) fn skipped_layer_file(&self, plan: &Plan) -> Option<Blocker> {
         if self.policy.intent == Intent::Rollback {
             return None;
         }
@@ -97,7 +97,7 @@ impl Deployment<'_> {
     }
 
     /// Returns a blocker if a directory with deployed files has become a symbolic link or a submodule.
-    pub fn linked_directory(&self) -> Option<Blocker> {
+    pub(crate) fn linked_directory(&self) -> Option<Blocker> {
         if self.policy.intent == Intent::Rollback {
             return None;
         }
@@ -109,7 +109,7 @@ impl Deployment<'_> {
     }
 
     /// Returns whether the commit defines an orphan in a directory again. Its znodes may be another application's.
-    pub fn is_returning_file(&self, orphan: &str) -> bool {
+    pub(crate) fn is_returning_file(&self, orphan: &str) -> bool {
         let parent = ZnodePath::root().join(orphan).parent();
         self.desired.defines(orphan) && parent.is_some_and(|parent| self.desired.is_directory(&parent))
     }
@@ -125,7 +125,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the root of such a znode, if a change deletes it although no deployed commit has defined it.
-    pub fn root_of_foreign<'c>(&self, change: &'c Change) -> Option<&'c str> {
+    pub(crate) fn root_of_foreign<'c>(&self, change: &'c Change) -> Option<&'c str> {
         let Change::Delete { path, .. } = change else {
             return None;
         };
@@ -140,7 +140,7 @@ impl Deployment<'_> {
     }
 
     /// Takes the deletions of other clients' znodes below returning files out of a rollback.
-    pub fn keep_beside_returning_files(&self, plan: &mut Plan) {
+    pub(crate) fn keep_beside_returning_files(&self, plan: &mut Plan) {
         let overrides = &self.policy.overrides;
         let is_granted = |path: &ZnodePath| {
             overrides.overwrite.contains(path) || overrides.take_over.iter().any(|root| path.is_within(root))
@@ -159,7 +159,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the returned files' roots that still have other clients' znodes after a plan.
-    pub fn shared_roots(&self, plan: &Plan) -> BTreeSet<String> {
+    pub(crate) fn shared_roots(&self, plan: &Plan) -> BTreeSet<String> {
         let roots = plan
             .kept_drift
             .iter()
@@ -168,7 +168,7 @@ impl Deployment<'_> {
     }
 
     /// Warns of each removed file whose znodes are unknown, because this machine cannot decrypt it.
-    pub fn warn_of_undecrypted_files(&self, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_undecrypted_files(&self, receipt: &mut Receipt) {
         let Some(deployed) = self.deployed_tree() else {
             return;
         };

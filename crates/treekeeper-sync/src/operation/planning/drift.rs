@@ -31,7 +31,7 @@ impl Deployment<'_> {
     }
 
     /// Removes the drift that must be kept from a plan, and marks the drift that the plan still overwrites.
-    pub fn settle_drift(&self, plan: &mut Plan, live: &LiveTree) {
+    pub(crate) fn settle_drift(&self, plan: &mut Plan, live: &LiveTree) {
         let desired = self.desired;
         let options = &self.options;
         let mode = self.on_drift();
@@ -119,7 +119,7 @@ impl Deployment<'_> {
     }
 
     /// Limits a rollback that has no backup to the znodes that its commits have changed.
-    pub fn keep_unsavable_drift(&self, plan: &mut Plan, receipt: &mut Receipt) {
+    pub(crate) fn keep_unsavable_drift(&self, plan: &mut Plan, receipt: &mut Receipt) {
         let new = &self.planned_tree(self.desired);
         let earlier = &self.earlier_trees();
         let commits = DriftCheck { new, earlier };
@@ -168,7 +168,7 @@ impl Deployment<'_> {
     }
 
     /// Warns the reader of a plan about the znodes whose drift is unknown, because their ACLs deny reading them.
-    pub fn warn_of_unread(&self, plan: &Plan, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_unread(&self, plan: &Plan, receipt: &mut Receipt) {
         let paths: Vec<_> = plan.unread.iter().map(|it| printable(it.as_str())).collect();
         if !paths.is_empty() && self.options.mode == Mode::Plan {
             let named = listed(&paths, NAMED_MAX);
@@ -178,7 +178,7 @@ impl Deployment<'_> {
 
     /// Warns if drift cannot be told from the commit's changes, so that `on_drift` and pauses have no effect, or if the
     /// pauses are unknown.
-    pub fn warn_of_unknown_drift(&self, plan: &Plan, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_unknown_drift(&self, plan: &Plan, receipt: &mut Receipt) {
         if self.options.lacks_history || self.versions.only_prunes() {
             return;
         }
@@ -214,7 +214,7 @@ impl Deployment<'_> {
     }
 
     /// Warns of each `--overwrite` that changes nothing, since its path may be misspelled.
-    pub fn warn_of_idle_overwrites(&self, plan: &Plan, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_idle_overwrites(&self, plan: &Plan, receipt: &mut Receipt) {
         for path in &self.policy.overrides.overwrite {
             if !plan.changes.iter().any(|change| change.path() == path) {
                 let path = printable(path.as_str());
@@ -226,7 +226,7 @@ impl Deployment<'_> {
     }
 
     /// Returns why a plan may not be applied under `on_drift = "refuse"`.
-    pub fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
+    pub(crate) fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
         let new = self.desired;
         if self.on_drift() != OnDrift::Refuse {
             return None;

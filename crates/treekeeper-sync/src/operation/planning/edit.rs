@@ -14,7 +14,7 @@ use crate::operation::types::denial;
 use crate::operation::{Edit, EditOptions, Scope};
 
 /// Returns the plan of an edit.
-pub fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failure> {
+pub(crate) fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failure> {
     match &options.edit {
         Edit::Tree(graft, trim) => {
             let diff_options = DiffOptions {
@@ -35,7 +35,7 @@ pub fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failure> {
 }
 
 /// Returns the znodes to read for the plan of an edit.
-pub fn scope(options: &EditOptions) -> Scope {
+pub(crate) fn scope(options: &EditOptions) -> Scope {
     match &options.edit {
         Edit::Tree(graft, _) => {
             let tree = &graft.desired.tree;

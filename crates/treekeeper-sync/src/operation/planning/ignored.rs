@@ -13,7 +13,7 @@ use crate::operation::run::{End, Run};
 impl Deployment<'_> {
     /// Names the literal `ignore` entries that are missing: those below the znodes that a plan creates, and, if it
     /// creates a root, those outside all roots.
-    pub async fn warn_of_absent_ignored(&self, plan: &Plan, run: &mut Run<'_>) -> Result<(), End> {
+    pub(crate) async fn warn_of_absent_ignored(&self, plan: &Plan, run: &mut Run<'_>) -> Result<(), End> {
         let literals = self.desired.ownership.ignored_znodes();
         if literals.is_empty() {
             return Ok(());
@@ -54,7 +54,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the roots that a commit with a new root drops, if the deployed commit ignores any znode.
-    pub fn renamed_roots(&self) -> Vec<ZnodePath> {
+    pub(crate) fn renamed_roots(&self) -> Vec<ZnodePath> {
         let Some(state) = self.cluster.state.state().filter(|state| state.ignores) else {
             return Vec::new();
         };
@@ -71,7 +71,7 @@ impl Deployment<'_> {
     }
 
     /// Names the ignored znodes that stay under the old root of a rename.
-    pub fn warn_of_ignored_in_old_roots(&self, live: &LiveTree, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_ignored_in_old_roots(&self, live: &LiveTree, receipt: &mut Receipt) {
         let old_roots = self.renamed_roots();
         if old_roots.is_empty() {
             return;

@@ -20,7 +20,11 @@ use crate::operation::run::{End, Run};
 const SHOWN_MAX: usize = 20;
 
 /// Returns a blocker for each finding that the commit introduces, and warns of the others.
-pub async fn check(run: &mut Run<'_>, deployment: Deployment<'_>, plan: &Plan) -> Result<Vec<Blocker>, End> {
+pub(crate) async fn check(
+    run: &mut Run<'_>,
+    deployment: Deployment<'_>,
+    plan: &Plan,
+) -> Result<Vec<Blocker>, End> {
     let desired = deployment.desired;
     let validated = &deployment.files.validated;
     let secrets = &deployment.context.secrets;
@@ -77,7 +81,7 @@ pub async fn check(run: &mut Run<'_>, deployment: Deployment<'_>, plan: &Plan) -
 ///
 /// The commit is compared with the base or the deployed commit, or else with its first parent. `of_earlier` returns the
 /// findings of the same kind in that commit.
-pub async fn introduced(
+pub(crate) async fn introduced(
     run: &mut Run<'_>,
     deployment: Deployment<'_>,
     findings: &[FileFinding],

@@ -66,7 +66,7 @@ struct Draft {
 }
 
 /// Computes the plan, and refuses it if anything blocks it; `Mode::Plan` only reports the blockers.
-pub async fn plan(
+pub(crate) async fn plan(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     subject: &mut Subject<'_>,
@@ -145,7 +145,7 @@ pub async fn plan(
 }
 
 /// Returns whether the live tree already has all changes of an edit.
-pub async fn is_edit_applied(
+pub(crate) async fn is_edit_applied(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     edit: &EditOptions,

@@ -10,13 +10,13 @@ use crate::operation::run::Run;
 
 impl Deployment<'_> {
     /// Returns whether a new commit has files whose edits only the deployed commit can show.
-    pub fn has_owned_files(&self) -> bool {
+    pub(crate) fn has_owned_files(&self) -> bool {
         let is_new = self.cluster.deployed().as_ref() != Some(&self.target.revision);
         is_new && !owned::defined(&self.with_left_ownership(self.desired)).is_empty()
     }
 
     /// Warns of each such edit. Without a deployed commit, every difference from the live tree counts as one.
-    pub fn warn_of_owned_edits(&self, plan: &Plan, live: &LiveTree, run: &mut Run<'_>) {
+    pub(crate) fn warn_of_owned_edits(&self, plan: &Plan, live: &LiveTree, run: &mut Run<'_>) {
         let desired = self.desired;
 
         if self.options.is_comparison {

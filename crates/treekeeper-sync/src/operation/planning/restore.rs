@@ -17,12 +17,12 @@ fn with_ancestors(originals: &[OriginalZnode]) -> BTreeSet<ZnodePath> {
 }
 
 /// Returns the znodes to read for a restore.
-pub fn scope(originals: &[OriginalZnode]) -> Scope {
+pub(crate) fn scope(originals: &[OriginalZnode]) -> Scope {
     Scope::new(Vec::new(), with_ancestors(originals).into_iter().collect())
 }
 
 /// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
-pub fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
+pub(crate) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
     // Entries that saved only an ACL have no data to restore; the ACL phase handles them.
     let absent = restore
         .parents
@@ -94,7 +94,7 @@ fn restored_data(restore: &Restore, original: &OriginalZnode, live: Option<&Shar
 }
 
 /// Warns if a restore writes JSON without knowing which of its keys belong to an application.
-pub fn warn_of_unknown_ownership(restore: &Restore, plan: &Plan, receipt: &mut Receipt) {
+pub(crate) fn warn_of_unknown_ownership(restore: &Restore, plan: &Plan, receipt: &mut Receipt) {
     if let Err(why) = &restore.ownership
         && !plan.changes.is_empty()
     {

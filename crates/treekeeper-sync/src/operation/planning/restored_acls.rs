@@ -12,7 +12,7 @@ use treekeeper_plan::{Change, Plan};
 use crate::operation::{Operation, Receipt, Restore};
 
 /// Returns the saved ACLs of the znodes that a restore puts back; `known` identities complete their masked digests.
-pub fn saved_acls(restore: &Restore, plan: &Plan, known: &[Identity]) -> BTreeMap<ZnodePath, Acl> {
+pub(crate) fn saved_acls(restore: &Restore, plan: &Plan, known: &[Identity]) -> BTreeMap<ZnodePath, Acl> {
     let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
     let originals = restore.znodes.iter().chain(&restore.parents).filter(|original| {
         original.replaced.is_data()
@@ -33,13 +33,13 @@ pub fn saved_acls(restore: &Restore, plan: &Plan, known: &[Identity]) -> BTreeMa
 }
 
 /// Returns the identities whose digests are known in full: the session's and the configured principals.
-pub fn known_identities(operation: &Operation, session: &[Identity]) -> Vec<Identity> {
+pub(crate) fn known_identities(operation: &Operation, session: &[Identity]) -> Vec<Identity> {
     let principals = operation.context.acl.principals.values().flatten();
     session.iter().chain(principals).cloned().collect()
 }
 
 /// Returns the originals whose data a restore writes to existing znodes.
-pub fn overwritten<'a>(operation: &'a Operation, plan: &Plan) -> Vec<&'a OriginalZnode> {
+pub(crate) fn overwritten<'a>(operation: &'a Operation, plan: &Plan) -> Vec<&'a OriginalZnode> {
     let Some(restore) = operation.restored() else {
         return Vec::new();
     };
@@ -52,7 +52,7 @@ pub fn overwritten<'a>(operation: &'a Operation, plan: &Plan) -> Vec<&'a Origina
 /// that it cannot. ACLs are set one by one, so a failure on the way would leave the earlier ones changed.
 ///
 /// `session` is empty if the server cannot name our identities.
-pub fn check_restrictions(
+pub(crate) fn check_restrictions(
     operation: &Operation,
     plan: &Plan,
     session: &[Identity],
@@ -86,7 +86,7 @@ pub fn check_restrictions(
 }
 
 /// Returns the deleted parents of a restore's znodes whose saved ACLs may not let us create children.
-pub fn closed_parents(operation: &Operation) -> Vec<&OriginalZnode> {
+pub(crate) fn closed_parents(operation: &Operation) -> Vec<&OriginalZnode> {
     let all = operation
         .restored()
         .into_iter()
@@ -102,7 +102,7 @@ pub fn closed_parents(operation: &Operation) -> Vec<&OriginalZnode> {
 /// Adds the ACL changes that temporarily let a restore create children where the ACL gives us no CREATE.
 ///
 /// `session` and `own` are our identities, and `found` has the ACLs of the parents.
-pub fn open_parents(
+pub(crate) fn open_parents(
     operation: &Operation,
     plan: &mut Plan,
     session: &[Identity],
@@ -159,7 +159,7 @@ pub fn open_parents(
 }
 
 /// Drops the restored ACLs that would open decrypted data to more readers.
-pub fn keep_secrets_closed(acls: &mut AclPlan, secret: &SecretPaths, receipt: &mut Receipt) {
+pub(crate) fn keep_secrets_closed(acls: &mut AclPlan, secret: &SecretPaths, receipt: &mut Receipt) {
     let opens = |change: &mut AclChange| {
         let mut added = change.new.beyond(&change.old.acl).0.into_iter();
         secret.has(&change.path) && added.any(|entry| entry.permissions & (READ | ADMIN) != 0)
@@ -173,7 +173,7 @@ pub fn keep_secrets_closed(acls: &mut AclPlan, secret: &SecretPaths, receipt: &m
 }
 
 /// Warns of restored znodes whose ACLs were saved without the hashes of their digests.
-pub fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt: &mut Receipt) {
+pub(crate) fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt: &mut Receipt) {
     let created = plan.parts().0.iter().map(Change::path);
     let masked = created.filter(|path| acls.get(path).is_some_and(Acl::is_masked));
     let masked: Vec<_> = masked.map(|path| printable(path.as_str())).collect();

@@ -16,7 +16,11 @@ use crate::operation::types::stale::conflict_words;
 use crate::operation::{Outcome, Stale};
 
 /// Ends the operation unless one of these plans, and the cluster, are as the operator's preview showed them.
-pub fn check_reviewed(reading: &Reading<'_>, plans: [&Plan; 2], progress: &Progress<'_>) -> Result<(), End> {
+pub(crate) fn check_reviewed(
+    reading: &Reading<'_>,
+    plans: [&Plan; 2],
+    progress: &Progress<'_>,
+) -> Result<(), End> {
     let Some(reviewed) = &reading.operation.options.reviewed else {
         return Ok(());
     };
@@ -34,7 +38,7 @@ pub fn check_reviewed(reading: &Reading<'_>, plans: [&Plan; 2], progress: &Progr
 }
 
 /// Ends the operation if the plan that was made now is not the saved one.
-pub fn check(
+pub(crate) fn check(
     saved: &SavedPlan,
     deployment: Deployment<'_>,
     plan: &Plan,

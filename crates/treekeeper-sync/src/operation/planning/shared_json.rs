@@ -14,7 +14,7 @@ use crate::operation::evaluate::Deployment;
 
 impl Deployment<'_> {
     /// Narrows each conflict in a shared znode to the keys in which the commits differ.
-    pub fn merge_shared_json(&self, plan: &mut Plan, commits: DriftCheck<'_>) {
+    pub(crate) fn merge_shared_json(&self, plan: &mut Plan, commits: DriftCheck<'_>) {
         let between = self.trees_between();
         let mut unwritten = BTreeSet::new();
         for change in plan
@@ -93,7 +93,7 @@ impl Deployment<'_> {
     ///
     /// # Errors
     /// Fails if the plan would write data that are not JSON, and so cannot keep those keys.
-    pub fn check_shared_json(&self, plan: &mut Plan, receipt: &mut Receipt) -> Result<(), Failure> {
+    pub(crate) fn check_shared_json(&self, plan: &mut Plan, receipt: &mut Receipt) -> Result<(), Failure> {
         let desired = self.desired;
         let desired = self.with_left_ownership(desired);
         let overwrites_all = self.policy.overrides.on_drift == Some(OnDrift::Overwrite);
@@ -135,7 +135,7 @@ impl Deployment<'_> {
 }
 
 /// Warns of the objects that a rollback does not bring back.
-pub fn warn_of_removed_objects(plan: &Plan, receipt: &mut Receipt) {
+pub(crate) fn warn_of_removed_objects(plan: &Plan, receipt: &mut Receipt) {
     for (path, keys) in plan
         .merged
         .iter()

@@ -27,7 +27,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the roots and mounts of those trees that the target lacks, including those that never trim.
-    pub fn rolled_back_roots(&self) -> BTreeSet<Box<str>> {
+    pub(crate) fn rolled_back_roots(&self) -> BTreeSet<Box<str>> {
         let roots = self.rolled_back_trees().flat_map(|left| left.roots.keys());
         roots
             .filter(|root| !self.desired.defines(root))
@@ -36,7 +36,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the roots that a rollback removes: the undone syncs have created them, and they hold nothing else.
-    pub fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
+    pub(crate) fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
         if self.policy.intent != Intent::Rollback {
             return BTreeSet::new();
         }
@@ -78,7 +78,7 @@ impl Deployment<'_> {
     }
 
     /// Subtracts the roots and znodes that the undone syncs have added from the losses that the delete budget checks.
-    pub fn discount_undone(&self, plan: &mut Plan, live: &LiveTree) {
+    pub(crate) fn discount_undone(&self, plan: &mut Plan, live: &LiveTree) {
         if self.policy.intent != Intent::Rollback {
             return;
         }
@@ -99,12 +99,12 @@ impl Deployment<'_> {
     }
 
     /// Returns whether an undone sync has created a znode, which holds exactly what that sync wrote.
-    pub fn is_added_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
+    pub(crate) fn is_added_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
         self.is_created_by_undone(live, id) && self.is_as_written(live, id)
     }
 
     /// Returns whether a znode was created during an undone sync, and nothing has written it since.
-    pub fn is_created_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
+    pub(crate) fn is_created_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
         let node = live.content(id);
         node.czxid == node.mzxid
             && self
@@ -120,7 +120,7 @@ impl Deployment<'_> {
     }
 
     /// Warns of the znodes and properties of the rolled-back commits that stay, and that no other note names.
-    pub fn warn_of_leftovers(&self, plan: &Plan, live: &LiveTree, receipt: &mut Receipt) {
+    pub(crate) fn warn_of_leftovers(&self, plan: &Plan, live: &LiveTree, receipt: &mut Receipt) {
         let left: BTreeSet<ZnodePath> = self
             .rolled_back_trees()
             .flat_map(|left| {
@@ -191,7 +191,7 @@ impl Deployment<'_> {
 }
 
 /// Returns whether a live znode has exactly the data that a commit gives it.
-pub fn has_data_of(commit: &DesiredTree, live: &LiveTree, id: NodeId) -> bool {
+pub(crate) fn has_data_of(commit: &DesiredTree, live: &LiveTree, id: NodeId) -> bool {
     let wanted = commit.tree.find(&live.path(id));
     wanted.is_some_and(|wanted| commit.tree.content(wanted).data == live.content(id).data)
 }

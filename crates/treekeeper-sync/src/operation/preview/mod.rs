@@ -1,6 +1,6 @@
 //! The end of a plan or a dry run, which takes no lock and writes nothing.
 
-pub mod overtaken;
+pub(crate) mod overtaken;
 mod server_check;
 
 use treekeeper_plan::saved::PlanBase;
@@ -14,7 +14,7 @@ use super::transactions::too_large_failure;
 use super::{Mode, Outcome, gates, planning};
 
 /// Computes the plan, and the number of transactions that it would take.
-pub async fn show(
+pub(crate) async fn show(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     subject: &mut Subject<'_>,

@@ -9,13 +9,13 @@ use crate::operation::progress::Progress;
 use crate::operation::run::{End, LastSync, Run};
 
 /// How often a preview is computed while other syncs overtake it.
-pub const ATTEMPTS_MAX: usize = 3;
+pub(crate) const ATTEMPTS_MAX: usize = 3;
 
 /// The cause of a preview that was overtaken at every attempt.
 pub const OVERTAKEN: &str = "other syncs kept changing the tree";
 
 /// Returns whether a preview shows differences, and a sync has written since the operation first read the cluster.
-pub async fn is_overtaken(run: &mut Run<'_>, progress: &Progress<'_>) -> Result<bool, Failure> {
+pub(crate) async fn is_overtaken(run: &mut Run<'_>, progress: &Progress<'_>) -> Result<bool, Failure> {
     let operation = progress.operation;
     let has_differences = progress
         .plan
@@ -31,7 +31,11 @@ pub async fn is_overtaken(run: &mut Run<'_>, progress: &Progress<'_>) -> Result<
 }
 
 /// Returns the end of the last attempt. A comparison keeps its result, so that a status still answers.
-pub fn give_up<T>(result: Result<T, End>, run: &mut Run<'_>, progress: &mut Progress<'_>) -> Result<T, End> {
+pub(crate) fn give_up<T>(
+    result: Result<T, End>,
+    run: &mut Run<'_>,
+    progress: &mut Progress<'_>,
+) -> Result<T, End> {
     if progress.operation.options.is_comparison {
         run.receipt.is_overtaken = true;
         run.receipt

@@ -23,7 +23,7 @@ use crate::operation::{
 };
 
 /// Asks the server whether it would accept the plan.
-pub async fn check(
+pub(crate) async fn check(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
     subject: &Subject<'_>,

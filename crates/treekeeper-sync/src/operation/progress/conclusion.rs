@@ -16,7 +16,7 @@ use crate::operation::{Backup, Denial, Goal, Mode, Outcome, Receipt};
 
 /// The change of the recorded branch that a sync makes.
 #[derive(Default)]
-pub struct BranchChange {
+pub(crate) struct BranchChange {
     /// The former branch and the new one.
     branches: Option<(String, TargetBranch)>,
     /// Whether the commit is deployed already, so that nothing else changes.
@@ -67,7 +67,7 @@ impl Progress<'_> {
     }
 
     /// Notes whether the sync will record another branch.
-    pub fn note_branch(&mut self, versions: &Versions<'_>) {
+    pub(crate) fn note_branch(&mut self, versions: &Versions<'_>) {
         if versions.changes_branch() {
             let former = versions
                 .cluster

@@ -52,7 +52,7 @@ pub struct BackingUp {
 
 impl Progress<'_> {
     /// Records the data that a plan overwrites and that no earlier commit contains.
-    pub fn note_overwritten(
+    pub(crate) fn note_overwritten(
         &mut self,
         plan: &Plan,
         live: &LiveTree,
@@ -149,7 +149,7 @@ impl Progress<'_> {
     }
 
     /// Returns why the current plan cannot be backed up, as far as that is known without asking the servers.
-    pub fn unsaved(&self) -> Option<Unsaved> {
+    pub(crate) fn unsaved(&self) -> Option<Unsaved> {
         let rules = self.operation.context.backup;
         let wanted = &self.backup.wanted;
         let bytes = wanted
@@ -172,7 +172,7 @@ impl Progress<'_> {
     }
 
     /// Records the expected backup, and returns a blocker if the lack of one forbids the plan.
-    pub fn backup_blocker(&mut self) -> Option<Blocker> {
+    pub(crate) fn backup_blocker(&mut self) -> Option<Blocker> {
         let wanted = self
             .backup
             .wanted
@@ -213,7 +213,7 @@ impl Progress<'_> {
     }
 
     /// Limits a rollback that cannot back up its plan to its commits' changes, and returns whether it must plan again.
-    pub fn limit_rollback(&mut self) -> bool {
+    pub(crate) fn limit_rollback(&mut self) -> bool {
         let must_limit = self.operation.options.policy.intent == Intent::Rollback
             && !self.backup.is_limited
             && self.unsaved().is_some_and(|why| why.is_failure());
@@ -235,7 +235,11 @@ impl Progress<'_> {
     }
 
     /// Stores the ACLs of the originals; returns the path of a znode that was deleted or recreated since it was read.
-    pub fn take_acls(&mut self, acls: Vec<Option<(Acl, Zxid)>>, secret: &SecretPaths) -> Option<ZnodePath> {
+    pub(crate) fn take_acls(
+        &mut self,
+        acls: Vec<Option<(Acl, Zxid)>>,
+        secret: &SecretPaths,
+    ) -> Option<ZnodePath> {
         for ((original, czxid, _), found) in self.backup.wanted.iter_mut().zip(acls) {
             let Some((acl, _)) = found.filter(|(_, created)| created == czxid) else {
                 return Some(original.path.clone());
@@ -259,7 +263,7 @@ impl Progress<'_> {
     }
 
     /// Records that the current backup is in the store.
-    pub fn note_saved(&mut self) {
+    pub(crate) fn note_saved(&mut self) {
         if self.unsaved().is_none() {
             let wanted = std::mem::take(&mut self.backup.wanted).into_iter();
             self.backup
@@ -272,7 +276,7 @@ impl Progress<'_> {
     }
 
     /// Notes that the plan was applied, and with it a backup in its transaction.
-    pub fn note_applied_backup(&mut self) {
+    pub(crate) fn note_applied_backup(&mut self) {
         if !self.backup.ops.is_empty() {
             self.note_saved();
         }
@@ -280,12 +284,12 @@ impl Progress<'_> {
     }
 
     /// Returns how many znodes the backup holds once the plan is applied.
-    pub fn znodes_saved(&self) -> usize {
+    pub(crate) fn znodes_saved(&self) -> usize {
         self.backup.report.as_ref().map_or(0, |backup| backup.znodes)
     }
 
     /// Returns whether the server refused a write of the backup or of its entry, which is then left out.
-    pub fn is_backup_refused(&mut self, place: &ZnodePath, cause: &OpFault) -> bool {
+    pub(crate) fn is_backup_refused(&mut self, place: &ZnodePath, cause: &OpFault) -> bool {
         let is_ours = self.entry.is_unrecordable(place) || place.is_within(&ZnodePath::fixed(BACKUPS_PATH));
         let is_deletion = self
             .confirmation()

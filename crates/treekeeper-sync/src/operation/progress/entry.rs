@@ -25,7 +25,7 @@ pub struct EntryState {
 
 impl EntryState {
     /// Returns the number of this operation, which follows those of the stored backups too; `None` if it cannot have one.
-    pub fn take_number(
+    pub(crate) fn take_number(
         &mut self,
         cluster: &ClusterReading,
         stored: impl Iterator<Item = u64>,
@@ -37,13 +37,13 @@ impl EntryState {
     }
 
     /// Returns whether the used numbers are known, and no write to the ring of edits was rejected.
-    pub fn may_record(&self, cluster: &ClusterReading) -> bool {
+    pub(crate) fn may_record(&self, cluster: &ClusterReading) -> bool {
         let is_denied = cluster.denied.iter().any(|path| path.as_str() == HISTORY_PATH);
         !is_denied && !self.is_unrecordable
     }
 
     /// Returns the znode of the provisional entry, if it was written.
-    pub fn reserved_entry(&self, cluster: &ClusterReading) -> Option<ZnodePath> {
+    pub(crate) fn reserved_entry(&self, cluster: &ClusterReading) -> Option<ZnodePath> {
         if !self.is_reserved(cluster) {
             return None;
         }
@@ -51,12 +51,12 @@ impl EntryState {
     }
 
     /// Returns whether a provisional entry is still to be written, and can be.
-    pub fn can_reserve(&self, cluster: &ClusterReading) -> bool {
+    pub(crate) fn can_reserve(&self, cluster: &ClusterReading) -> bool {
         self.number.is_some() && !self.is_reserved(cluster) && self.may_record(cluster)
     }
 
     /// Notes that the provisional entry was written.
-    pub fn note_reserved(&mut self, cluster: &mut ClusterReading) {
+    pub(crate) fn note_reserved(&mut self, cluster: &mut ClusterReading) {
         self.lacks_own_root = false;
         cluster.edits.get_or_insert_default().extend(self.number);
     }
@@ -70,7 +70,7 @@ impl EntryState {
     }
 
     /// Returns whether the refused write only deletes a history entry, and remembers to leave it.
-    pub fn is_undeletable(&mut self, refused: Option<&Op>) -> bool {
+    pub(crate) fn is_undeletable(&mut self, refused: Option<&Op>) -> bool {
         let Some(Op::Delete(path, _)) = refused else {
             return false;
         };
@@ -86,7 +86,7 @@ impl EntryState {
     }
 
     /// Returns whether the refused write is one of the ring of edits, and remembers to do without that ring.
-    pub fn is_unrecordable(&mut self, place: &ZnodePath) -> bool {
+    pub(crate) fn is_unrecordable(&mut self, place: &ZnodePath) -> bool {
         let is_ours = place.as_str() == OWN_PATH || place.is_within(&ZnodePath::fixed(EDITS_PATH));
         self.is_unrecordable |= is_ours;
         is_ours
@@ -94,12 +94,12 @@ impl EntryState {
 }
 
 /// Returns the number after those in the history and of the stored backups.
-pub fn next_number(cluster: &ClusterReading, stored: impl IntoIterator<Item = u64>) -> u64 {
+pub(crate) fn next_number(cluster: &ClusterReading, stored: impl IntoIterator<Item = u64>) -> u64 {
     let listed = cluster.history.iter().chain(&cluster.edits).flatten();
     history::next(&listed.copied().chain(stored).collect())
 }
 
 /// Returns the znode of an entry in a ring.
-pub fn entry_path(ring: &'static str, number: u64) -> ZnodePath {
+pub(crate) fn entry_path(ring: &'static str, number: u64) -> ZnodePath {
     ZnodePath::fixed(ring).join(&history::name(number))
 }

@@ -76,7 +76,7 @@ impl Landed {
 
 impl Progress<'_> {
     /// Records that only the first `transactions` transactions of a commitment were applied.
-    pub fn record_applied(&mut self, transactions: usize, receipt: &Receipt) {
+    pub(crate) fn record_applied(&mut self, transactions: usize, receipt: &Receipt) {
         let Some(commitment) = &self.sent else {
             return;
         };
@@ -126,7 +126,7 @@ impl Progress<'_> {
     }
 
     /// Records the transactions of an edit whose reply was lost: the new plan no longer has their changes.
-    pub fn record_unanswered(&mut self, remaining: &Plan, receipt: &Receipt) {
+    pub(crate) fn record_unanswered(&mut self, remaining: &Plan, receipt: &Receipt) {
         if !std::mem::take(&mut self.landed.is_unanswered) {
             return;
         }

@@ -2,10 +2,10 @@
 
 mod conclusion;
 mod copies;
-pub mod entry;
+pub(crate) mod entry;
 mod landed;
 mod replans;
-pub mod store;
+pub(crate) mod store;
 
 use std::sync::Arc;
 

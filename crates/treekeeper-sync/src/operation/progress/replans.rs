@@ -22,7 +22,7 @@ pub struct Replans {
 
 impl Progress<'_> {
     /// Records a conflict with another client's write, after which the operation plans again unless this ends it.
-    pub fn note_conflict(&mut self, place: ZnodePath, cause: OpFault) -> Result<(), End> {
+    pub(crate) fn note_conflict(&mut self, place: ZnodePath, cause: OpFault) -> Result<(), End> {
         if self.operation.saved.is_none() {
             return self.count_conflict(place.as_str());
         }
@@ -40,7 +40,7 @@ impl Progress<'_> {
     }
 
     /// Counts a conflict with another client, and ends the operation if there were too many.
-    pub fn count_conflict(&mut self, place: &str) -> Result<(), End> {
+    pub(crate) fn count_conflict(&mut self, place: &str) -> Result<(), End> {
         self.replans.count += 1;
         if self.replans.count <= REPLANS_MAX {
             return Ok(());
@@ -57,7 +57,7 @@ impl Progress<'_> {
     }
 
     /// Counts a plan whose reply was lost, and ends the operation if there were too many.
-    pub fn count_lost_reply(&mut self) -> Result<(), End> {
+    pub(crate) fn count_lost_reply(&mut self) -> Result<(), End> {
         self.replans.count += 1;
         if self.replans.count <= REPLANS_MAX {
             return Ok(());

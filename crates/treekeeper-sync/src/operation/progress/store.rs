@@ -31,7 +31,7 @@ pub struct StoreChanges {
 
 impl StoreChanges {
     /// Returns the backups that are evicted once the current plan is applied.
-    pub fn all_evicted(&self) -> Vec<u64> {
+    pub(crate) fn all_evicted(&self) -> Vec<u64> {
         let planned = self.evictions.iter().map(|name| name.number);
         Vec::from_iter(&self.evicted | &planned.collect())
     }
@@ -39,14 +39,14 @@ impl StoreChanges {
 
 impl Progress<'_> {
     /// Notes which of these parts are gone, after a reply was lost.
-    pub fn note_evicted(&mut self, planned: &[PartName], store: &Store) {
+    pub(crate) fn note_evicted(&mut self, planned: &[PartName], store: &Store) {
         let is_gone = |name: &&PartName| store.parts.as_ref().is_none_or(|parts| !parts.contains(name));
         let gone = planned.iter().filter(is_gone).map(|name| name.number);
         self.store_changes.evicted.extend(gone);
     }
 
     /// Returns the deletion that ends the pending state of this operation's backup.
-    pub fn confirmation(&self) -> Option<Op> {
+    pub(crate) fn confirmation(&self) -> Option<Op> {
         if !self.store_changes.is_pending {
             return None;
         }
@@ -54,7 +54,7 @@ impl Progress<'_> {
     }
 
     /// Returns the deletions that make room for the backup.
-    pub fn eviction_ops(&self) -> impl Iterator<Item = Op> {
+    pub(crate) fn eviction_ops(&self) -> impl Iterator<Item = Op> {
         self.store_changes
             .evictions
             .iter()
@@ -62,7 +62,7 @@ impl Progress<'_> {
     }
 
     /// Records the effect of applied transactions on the store.
-    pub fn note_stored(&mut self, landed: &[ZnodePath]) {
+    pub(crate) fn note_stored(&mut self, landed: &[ZnodePath]) {
         let counts = self.landed.counts;
         let is_pending = self.store_changes.is_pending;
         let is_confirmed = self.confirmation().is_some_and(|op| landed.contains(op.path()));

@@ -74,7 +74,7 @@ impl Reading<'_> {
     }
 
     /// Takes the last reading, after which nothing is written.
-    pub fn finish_with(&mut self, receipt: &mut Receipt, cluster: ClusterReading) {
+    pub(crate) fn finish_with(&mut self, receipt: &mut Receipt, cluster: ClusterReading) {
         receipt.generation = cluster.state.state().map(|state| state.generation);
         self.cluster = cluster;
     }
@@ -123,7 +123,7 @@ impl Reading<'_> {
     /// Restores the grants that an operator gave for this commit before a sync of it was interrupted.
     ///
     /// Checked again for each commit that the sync turns to: grants are for one commit only.
-    pub fn grant_again(&mut self, revision: &Revision) {
+    pub(crate) fn grant_again(&mut self, revision: &Revision) {
         let reading = &self.cluster.state;
         let interrupted = reading
             .state()
@@ -133,7 +133,7 @@ impl Reading<'_> {
     }
 
     /// Returns whether the cluster's own znodes have changed since the plan to apply was saved.
-    pub fn outdates_saved_plan(&self) -> bool {
+    pub(crate) fn outdates_saved_plan(&self) -> bool {
         self.operation
             .saved
             .as_ref()
@@ -141,7 +141,7 @@ impl Reading<'_> {
     }
 
     /// Returns how much the gates need to read; the roster is read only if it matters.
-    pub fn hosts_depth(&self) -> Depth {
+    pub(crate) fn hosts_depth(&self) -> Depth {
         if self.operation.context.hosts.need_host_records() {
             Depth::HostRecords
         } else {
@@ -151,7 +151,7 @@ impl Reading<'_> {
 
     /// Returns the znodes to prefetch. Only operations without the lock prefetch, since an applied plan must be based
     /// on reads under the lock. The scope is empty if the tree is cached or only a subtree is compared.
-    pub fn prefetch_scope(&self, run: &Run<'_>) -> Scope {
+    pub(crate) fn prefetch_scope(&self, run: &Run<'_>) -> Scope {
         let may_prefetch =
             !self.operation.takes_lock() && run.cache.is_none() && self.operation.options.within.is_none();
         let state = self.cluster.state.state();
@@ -161,7 +161,7 @@ impl Reading<'_> {
     }
 
     /// Returns the hosts' node and the data of the state node, each if it is absent.
-    pub fn absent_nodes(&self, now: Timestamp) -> AbsentNodes {
+    pub(crate) fn absent_nodes(&self, now: Timestamp) -> AbsentNodes {
         let hosts = self.cluster.hosts_node.is_none().then(|| {
             let version = Value::String(Text::from(INITIAL_VERSION));
             let data = encode(&Properties::from_entries(vec![(Text::from("version"), version)]));
@@ -180,7 +180,7 @@ impl Reading<'_> {
     }
 
     /// Returns whether `/hosts` and the state still show that this operation's batches are in progress.
-    pub fn marker_stands(&self) -> bool {
+    pub(crate) fn marker_stands(&self) -> bool {
         let cluster = &self.cluster;
         let ours = cluster
             .state

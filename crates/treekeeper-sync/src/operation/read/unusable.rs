@@ -56,7 +56,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
 }
 
 /// Returns the failure of a tree file or an edit that would write the hosts znode.
-pub fn reserved_for_hosts(cluster: &ClusterReading) -> Failure {
+pub(crate) fn reserved_for_hosts(cluster: &ClusterReading) -> Failure {
     let hosts = &cluster.hosts_path;
     Failure::new(format!(
         "{hosts} is the hosts znode and cannot be defined in a tree file"

@@ -15,13 +15,13 @@ use treekeeper_plan::acls::SetAcl;
 use crate::operation::Op;
 
 /// The maximum number of calls in one group.
-pub const ACL_GROUP_MAX: usize = 256;
+pub(crate) const ACL_GROUP_MAX: usize = 256;
 /// The maximum number of ACLs that the marker transaction tests on the server.
 const PROBES_MAX: usize = 32;
 const PROBE_PREFIX: &str = "acl-check-";
 
 /// The transactions between the marker and the final transaction.
-pub struct Steps {
+pub(crate) struct Steps {
     /// The changes of each transaction; empty if it only precedes a group of calls.
     pub changes: Vec<Range<usize>>,
     /// The group of calls that follows a transaction, by the transaction's index.
@@ -45,7 +45,7 @@ impl Steps {
 }
 
 /// Returns a probe znode for each distinct ACL that the plan sets.
-pub fn probes(plan: &Plan) -> impl Iterator<Item = (ZnodePath, Acl)> {
+pub(crate) fn probes(plan: &Plan) -> impl Iterator<Item = (ZnodePath, Acl)> {
     let acls: BTreeSet<&Acl> = plan.acls.changes.iter().map(|it| &*it.new).collect();
     let probe = |(place, acl): (usize, &Acl)| {
         (
@@ -58,11 +58,11 @@ pub fn probes(plan: &Plan) -> impl Iterator<Item = (ZnodePath, Acl)> {
 
 /// Returns writes that leave nothing behind, and make the marker fail if the server rejects an ACL: a call would fail
 /// only once the cluster is marked.
-pub fn probe_ops(plan: &Plan) -> impl Iterator<Item = Op> {
+pub(crate) fn probe_ops(plan: &Plan) -> impl Iterator<Item = Op> {
     probes(plan).flat_map(|(path, _)| [Op::Create(path.clone(), Vec::new()), Op::delete_any(path)])
 }
 
 /// Returns whether a znode is one of [`probes`].
-pub fn is_probe(path: &ZnodePath) -> bool {
+pub(crate) fn is_probe(path: &ZnodePath) -> bool {
     path.is_reserved() && path.name().starts_with(PROBE_PREFIX)
 }

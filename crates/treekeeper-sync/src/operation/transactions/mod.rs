@@ -4,7 +4,7 @@
 //! with a check of every candidate of the lock, and carries the data version of `/hosts` that the plan was
 //! made against.
 
-pub mod acl_phase;
+pub(crate) mod acl_phase;
 mod follow_up;
 mod history;
 mod state;
@@ -35,7 +35,7 @@ use crate::gate::Policy;
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
 
 /// The read-only inputs of a plan's transactions.
-pub struct Assembler<'a> {
+pub(crate) struct Assembler<'a> {
     operation: &'a Operation,
     policy: &'a Policy,
     cluster: &'a ClusterReading,
@@ -450,7 +450,7 @@ fn state_path() -> ZnodePath {
 }
 
 /// Returns why a change fits into no transaction.
-pub fn too_large_failure(too_large: &plan::TooLarge) -> Failure {
+pub(crate) fn too_large_failure(too_large: &plan::TooLarge) -> Failure {
     Failure::new(too_large.to_string())
         .with_code(Code::TOO_LARGE)
         .with_remedy(Fix::ShrinkValue)

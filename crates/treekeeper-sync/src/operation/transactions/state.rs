@@ -17,7 +17,7 @@ use crate::operation::fetch::versions::is_pinned_at;
 
 impl Deployment<'_> {
     /// Returns the state that the last transaction of a sync writes.
-    pub fn finished_state(
+    pub(crate) fn finished_state(
         &self,
         read: &ClusterState,
         plan: &Plan,
@@ -101,7 +101,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the state that the marker writes, from which a later sync can finish an interrupted one.
-    pub fn applying_state(
+    pub(crate) fn applying_state(
         &self,
         read: &ClusterState,
         plan: &Plan,
@@ -247,7 +247,7 @@ impl Deployment<'_> {
     }
 
     /// Returns the globs that the commit and the configuration protect.
-    pub fn protected_from_now_on(&self) -> Vec<String> {
+    pub(crate) fn protected_from_now_on(&self) -> Vec<String> {
         let globs = self.context.protect.iter().chain(&self.files.protect);
         let globs: BTreeSet<&Glob> = globs.collect();
         globs.into_iter().map(|glob| glob.as_str().to_owned()).collect()
@@ -275,7 +275,7 @@ impl Deployment<'_> {
     }
 
     /// Returns whether the state has changed; the tree digests and the seen commit count only under `bump = "tree"`.
-    pub fn has_state_changed(&self, before: &ClusterState, after: &ClusterState) -> bool {
+    pub(crate) fn has_state_changed(&self, before: &ClusterState, after: &ClusterState) -> bool {
         let seen = |state: &ClusterState| {
             (
                 state.tree_sha256.clone(),

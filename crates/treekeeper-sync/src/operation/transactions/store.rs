@@ -64,7 +64,7 @@ impl Assembler<'_> {
 impl Progress<'_> {
     /// Puts writes of our own znodes, in order, into fenced transactions the size of batches. `acls` has the widest ACL
     /// of each new part.
-    pub fn own_transactions(
+    pub(crate) fn own_transactions(
         &self,
         lock: &Lock,
         ops: Vec<Op>,
@@ -100,7 +100,7 @@ impl Progress<'_> {
     }
 
     /// Returns whether the backup is small enough to share a transaction with the plan.
-    pub fn is_backup_small(&self) -> bool {
+    pub(crate) fn is_backup_small(&self) -> bool {
         let limits = &self.limits;
         let ops = &self.backup.ops;
         let bytes: usize = ops.iter().map(|op| self.bytes_on_wire(op)).sum();
@@ -108,7 +108,7 @@ impl Progress<'_> {
     }
 
     /// Returns the size of an operation in a request, including the ACL of a new znode.
-    pub fn bytes_on_wire(&self, op: &Op) -> usize {
+    pub(crate) fn bytes_on_wire(&self, op: &Op) -> usize {
         let wire = &self.limits.wire;
         let acl = match (op, self.backup.acls.get(op.path())) {
             (_, Some(acl)) => {

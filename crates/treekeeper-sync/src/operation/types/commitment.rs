@@ -186,7 +186,7 @@ impl Commitment {
     /// The later transactions expect the data versions that the first one produces. An operator who writes `/hosts` and
     /// the state in between produces the same versions, so batches sent behind a rejected marker would override an ALL
     /// STOP.
-    pub fn in_flight_max(&self) -> usize {
+    pub(crate) fn in_flight_max(&self) -> usize {
         self.in_flight_max
     }
 

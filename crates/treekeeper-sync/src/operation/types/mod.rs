@@ -1,17 +1,17 @@
 //! The data that an operation exchanges with its caller and its shell.
 
-pub mod answer;
-pub mod commitment;
-pub mod denial;
-pub mod held;
-pub mod hooks;
-pub mod known;
-pub mod lineage;
-pub mod options;
-pub mod outcome;
+pub(crate) mod answer;
+pub(crate) mod commitment;
+pub(crate) mod denial;
+pub(crate) mod held;
+pub(crate) mod hooks;
+pub(crate) mod known;
+pub(crate) mod lineage;
+pub(crate) mod options;
+pub(crate) mod outcome;
 pub mod refusal;
 pub mod restricted;
-pub mod saving;
-pub mod scope;
-pub mod shell;
-pub mod stale;
+pub(crate) mod saving;
+pub(crate) mod scope;
+pub(crate) mod shell;
+pub(crate) mod stale;

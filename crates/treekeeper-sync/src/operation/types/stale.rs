@@ -8,7 +8,7 @@ use treekeeper_plan::saved::StaleItem;
 use crate::operation::OpFault;
 
 /// The refusal of an action that was submitted from a form.
-pub const PREVIEW_OUTDATED: &str = "the cluster changed after the preview, so nothing was changed";
+pub(crate) const PREVIEW_OUTDATED: &str = "the cluster changed after the preview, so nothing was changed";
 
 /// The reason why a saved plan is not applied: the state that it is based on has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl Stale {
 }
 
 /// Describes a write that conflicted with a saved plan.
-pub fn conflict_words(place: &ZnodePath, cause: &OpFault) -> StaleItem {
+pub(crate) fn conflict_words(place: &ZnodePath, cause: &OpFault) -> StaleItem {
     StaleItem::new(
         place.as_str(),
         "no concurrent write while the plan is applied",

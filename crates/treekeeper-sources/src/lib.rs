@@ -8,8 +8,6 @@
 
 mod assembly;
 mod draft;
-#[cfg(test)]
-mod encoding_tests;
 mod encrypted_files;
 mod encrypted_rule;
 mod finish;

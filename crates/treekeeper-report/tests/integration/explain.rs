@@ -59,8 +59,12 @@ fn catalog_entries_are_complete_unique_and_sorted() {
 fn error_codes_in_the_source_match_the_catalog() {
     let mut named = BTreeSet::new();
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    for part in ["-model", "-sources", "-sync", "-core", "-app", "-daemon", ""] {
-        collect(&crates.join(format!("treekeeper{part}/src")), &mut named);
+    for krate in fs::read_dir(crates).unwrap() {
+        // A code that only the simulator names is not given by the product.
+        let krate = krate.unwrap().path();
+        if !fs::read_to_string(krate.join("Cargo.toml")).unwrap().contains("publish = false") {
+            collect(&krate.join("src"), &mut named);
+        }
     }
     let constant = |entry: &Entry| entry.name.to_uppercase().replace('-', "_");
     let explained: BTreeSet<String> = entries().iter().map(constant).collect();

@@ -2,5 +2,6 @@
 
 mod canonical;
 mod conformance;
+mod encodings;
 mod layouts;
 mod roundtrip;

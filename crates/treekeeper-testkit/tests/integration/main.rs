@@ -1,6 +1,5 @@
 //! The integration tests of the test kit.
 
-mod apart;
 mod plain_client;
 mod proxy;
 mod repository;

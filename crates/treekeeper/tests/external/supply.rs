@@ -27,7 +27,7 @@ fn sbom_lists_release_dependencies_and_omits_test_crates() {
     let components = bill["components"].as_array().expect("a list");
     let names: Vec<&str> = components.iter().filter_map(|it| it["name"].as_str()).collect();
     assert!(
-        names.contains(&"tokio") && names.contains(&"treekeeper-core"),
+        names.contains(&"tokio") && names.contains(&"treekeeper-sync"),
         "{names:?}"
     );
     // Tests are not part of what is released.

@@ -63,7 +63,7 @@ fn unused(manifest_path: &str, manifest: &str, sources: &[&Source]) -> Vec<Strin
 }
 
 /// Returns the names in the tables of dependencies, each with whether it is for tests only.
-fn dependencies(manifest: &str) -> Vec<(String, bool)> {
+pub fn dependencies(manifest: &str) -> Vec<(String, bool)> {
     let mut names = Vec::new();
     let mut table = "";
     for line in manifest.lines() {

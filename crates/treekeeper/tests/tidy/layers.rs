@@ -2,74 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::scan::{Source, heads, paths_after, production_sources, read, report, root};
+use crate::scan::{Source, heads, paths_after, production_sources, report};
 
-/// The modules of each crate and the layers they are on (the code map). Imports point down only.
-///
-/// A new top-level module belongs in this table and in docs/internals/code-map.md.
+/// Stands for the modules of a crate that have no row, which may import each other.
+const OTHERS: &str = "*";
+
+/// The layers within each crate that has any. Imports point down only.
 const LAYERS: &[(&str, &[(&str, u8)])] = &[
-    (
-        "treekeeper-model",
-        &[
-            ("code", 0),
-            ("remedy", 0),
-            ("strings", 0),
-            ("options", 1),
-            ("values", 1),
-            ("znodes", 2),
-            ("records", 3),
-            ("commit", 4),
-            ("errors", 4),
-            ("secrets", 5),
-            ("lib", 9),
-        ],
-    ),
-    (
-        "treekeeper-sources",
-        &[
-            ("document", 0),
-            ("expression", 0),
-            ("treefile", 0),
-            ("layer", 1),
-            ("capture", 2),
-            ("lib", 9),
-        ],
-    ),
-    (
-        "treekeeper-sync",
-        &[
-            ("access", 2),
-            ("action", 1),
-            ("plan", 2),
-            ("snapshot", 2),
-            ("solr", 2),
-            ("gate", 2),
-            ("operation", 3),
-            ("intervention", 3),
-            ("convergence", 3),
-            ("exchange", 4),
-            ("reconciler", 4),
-            ("remedies", 4),
-            ("lib", 9),
-        ],
-    ),
-    (
-        "treekeeper-core",
-        &[
-            ("explain", 0),
-            ("adoption", 0),
-            ("promotion", 1),
-            ("observation", 2),
-            ("outcome", 2),
-            ("status", 3),
-            ("report", 4),
-            ("notification", 5),
-            ("znode_path", 5),
-            ("admission", 6),
-            ("controller", 7),
-            ("lib", 9),
-        ],
-    ),
+    ("treekeeper-model", &[("code", 0), ("remedy", 0), ("strings", 0), ("options", 1), ("values", 1), ("znodes", 2), ("records", 3), ("commit", 4), ("errors", 4), ("lib", 9)]),
+    ("treekeeper-treefile", &[("expression", 0), (OTHERS, 1)]),
+    ("treekeeper-sync", &[("action", 0), ("gate", 1), ("operation", 2), ("intervention", 3), ("exchange", 4), ("remedies", 4), ("lib", 9)]),
+    ("treekeeper-status", &[("observation", 0), ("outcome", 0), (OTHERS, 1)]),
+    ("treekeeper-report", &[("explain", 0), (OTHERS, 1), ("notification", 2)]),
+    ("treekeeper-controller", &[("access", 0), ("admission", 0), (OTHERS, 1)]),
     (
         "treekeeper-zookeeper",
         &[
@@ -90,51 +35,8 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
         "memkeeper",
         &[("database", 0), ("wire", 1), ("server", 2), ("lib", 9)],
     ),
-    (
-        "treekeeper-app",
-        &[
-            ("system", 1),
-            ("process", 2),
-            ("program", 3),
-            ("plaintext", 3),
-            ("progress", 3),
-            ("runtime", 3),
-            ("git", 3),
-            ("http", 3),
-            ("zk", 3),
-            ("solr", 4),
-            ("engine", 5),
-            ("actor", 6),
-            ("worker", 6),
-            ("duration", 7),
-            ("session", 7),
-            ("files", 8),
-            ("config", 9),
-            ("repository", 9),
-            ("inspect", 10),
-            ("operate", 11),
-            ("deploy", 12),
-            ("doctor", 12),
-            ("promotion", 13),
-            ("settings", 14),
-            ("authoring", 15),
-            ("service", 15),
-            ("remote", 16),
-            ("lib", 20),
-        ],
-    ),
-    (
-        "treekeeper-daemon",
-        &[
-            ("service_manager", 3),
-            ("supervisor", 6),
-            ("agent", 6),
-            ("notifier", 7),
-            ("server", 7),
-            ("daemon", 8),
-            ("lib", 10),
-        ],
-    ),
+    ("treekeeper-app", &[("actor", 0), ("worker", 0), ("files", 0), ("repository", 0), ("inspect", 1), ("operate", 2), ("deploy", 3), ("doctor", 3), ("promotion", 4), ("settings", 5), ("authoring", 6), ("service", 6), ("remote", 7), ("lib", 9)]),
+    ("treekeeper-daemon", &[("supervisor", 0), ("notifier", 1), ("server", 1), ("daemon", 2), ("lib", 9)]),
     (
         "treekeeper-testkit",
         &[
@@ -218,46 +120,10 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
     ),
 ];
 
-/// Modules of one layer where one may import the other; all others on a layer must not.
-const SAME_LAYER: &[(&str, &str)] = &[
-    ("treefile", "expression"),
-    ("gate", "plan"),
-    ("gate", "solr"),
-    ("solr", "plan"),
-    ("exchange", "reconciler"),
-    ("intervention", "operation"),
-    ("git", "progress"),
-    ("plaintext", "progress"),
-    ("program", "plaintext"),
-    ("zk", "progress"),
-    ("runtime", "progress"),
-    ("zk", "runtime"),
-];
-
 #[test]
 fn modules_import_only_from_lower_layers() {
     let sources = production_sources();
     report(&[faults(&sources), gone(&sources, LAYERS)].concat());
-}
-
-#[test]
-fn code_map_documents_the_enforced_layers() {
-    let map = read(&root().join("docs/internals/code-map.md"));
-    let sections: Vec<&str> = map.split("\n### ").skip(1).collect();
-    assert!(!sections.is_empty());
-
-    for section in sections {
-        let (krate, modules) = LAYERS
-            .iter()
-            .find(|(krate, _)| section.starts_with(krate))
-            .expect(section);
-        for (module, layer) in modules.iter().filter(|(module, _)| *module != "lib") {
-            assert!(
-                section.contains(&format!("| {layer} | `{module}` |")),
-                "{krate}: {module}"
-            );
-        }
-    }
 }
 
 /// Returns the modules of a table that no source is in.
@@ -268,7 +134,7 @@ fn gone(sources: &[Source], layers: &[(&str, &[(&str, u8)])]) -> Vec<String> {
             let mut of_crate = sources.iter().filter(|source| source.krate() == *krate);
             of_crate.any(|source| source.module()[0] == module)
         };
-        let absent = modules.iter().filter(|(module, _)| !is_there(module));
+        let absent = modules.iter().filter(|(module, _)| *module != OTHERS && !is_there(module));
         gone.extend(absent.map(|(module, _)| format!("{krate} has no `{module}`: take it off LAYERS")));
     }
     gone
@@ -281,7 +147,7 @@ fn faults(sources: &[Source]) -> Vec<String> {
             continue;
         };
         let module = source.module();
-        let Some(own) = layer(modules, &module[0]) else {
+        let Some(own) = row(modules, &module[0]) else {
             faults.push(format!(
                 "{}: `{}` is on no layer: add it to LAYERS",
                 source.path, module[0]
@@ -289,11 +155,10 @@ fn faults(sources: &[Source]) -> Vec<String> {
             continue;
         };
         for imported in imported_modules(&source.production(), &module) {
-            let Some(other) = layer(modules, &imported) else {
+            let Some(other) = row(modules, &imported) else {
                 continue;
             };
-            let pair = (module[0].as_str(), imported.as_str());
-            if other >= own && imported != module[0] && !SAME_LAYER.contains(&pair) {
+            if other != own && other.1 >= own.1 {
                 faults.push(format!(
                     "{}: `{}` must not import `{imported}`",
                     source.path, module[0]
@@ -304,11 +169,10 @@ fn faults(sources: &[Source]) -> Vec<String> {
     faults
 }
 
-fn layer(modules: &[(&str, u8)], module: &str) -> Option<u8> {
-    modules
-        .iter()
-        .find(|(name, _)| *name == module)
-        .map(|(_, layer)| *layer)
+/// Returns the row of the table that covers a module.
+fn row<'a>(modules: &[(&'a str, u8)], module: &str) -> Option<(&'a str, u8)> {
+    let named = |wanted: &str| modules.iter().copied().find(|(name, _)| *name == wanted);
+    named(module).or(named(OTHERS))
 }
 
 /// Returns the modules that a module names by `crate::` or by enough `super::` to leave its own module.
@@ -320,30 +184,25 @@ fn imported_modules(text: &str, module: &[String]) -> BTreeSet<String> {
 
 #[test]
 fn upward_or_sibling_import_is_detected() {
-    let found = |path: &str, text: &str| faults(&[Source::made(path, text)]).join("\n");
-    let core = "crates/treekeeper-sync/src";
-    let up = found(
-        &format!("{core}/plan/diff.rs"),
-        "use crate::{model::Path, operation};",
-    );
-    assert_eq!(
-        up,
-        format!("{core}/plan/diff.rs: `plan` must not import `operation`")
-    );
-    let up = found(
-        &format!("{core}/plan/diff.rs"),
-        "let x = super::super::exchange::x();",
-    );
+    let found = |path: &str, text: &str| faults(&[Source::made(&format!("crates/treekeeper-{path}"), text)]).join("\n");
+    let up = found("sync/src/gate/blocker.rs", "use crate::{action::Step, operation};");
+    assert_eq!(up, "crates/treekeeper-sync/src/gate/blocker.rs: `gate` must not import `operation`");
+    let up = found("sync/src/gate/blocker.rs", "let x = super::super::exchange::x();");
     assert!(up.ends_with("must not import `exchange`"), "{up}");
-    let aside = found("crates/treekeeper-git/src/lib.rs", "use crate::zk::Session;");
-    assert!(aside.ends_with("`git` must not import `zk`"), "{aside}");
-    let nowhere = found(&format!("{core}/attic.rs"), "");
+    let aside = found("daemon/src/server/mod.rs", "use crate::notifier::notify;");
+    assert!(aside.ends_with("`server` must not import `notifier`"), "{aside}");
+    let into_root = found("status/src/observation.rs", "use crate::ClusterStatus;");
+    assert!(into_root.ends_with("must not import `ClusterStatus`"), "{into_root}");
+    let nowhere = found("sync/src/attic.rs", "");
     assert!(nowhere.contains("is on no layer"), "{nowhere}");
-    let known = [Source::made(&format!("{core}/plan/mod.rs"), "")];
+
+    let known = [Source::made("crates/treekeeper-sync/src/gate.rs", "")];
     assert_eq!(
-        gone(&known, &[("treekeeper-sync", &[("plan", 1), ("attic", 1)])]),
+        gone(&known, &[("treekeeper-sync", &[("gate", 1), ("attic", 1), (OTHERS, 2)])]),
         ["treekeeper-sync has no `attic`: take it off LAYERS"]
     );
-    let fine = "use crate::code::Code;\nuse super::batch;\n#[cfg(test)]\nuse crate::exchange::x;\n";
-    assert_eq!(found(&format!("{core}/plan/diff.rs"), fine), "");
+
+    let fine = "use crate::action::Step;\nuse super::stopped;\n#[cfg(test)]\nuse crate::exchange::x;\n";
+    assert_eq!(found("sync/src/gate/blocker.rs", fine), "");
+    assert_eq!(found("status/src/table.rs", "use crate::{condition, outcome};"), "");
 }

@@ -5,6 +5,7 @@
 
 mod circles;
 mod commands;
+mod crates;
 mod dependencies;
 mod documented;
 mod layers;

@@ -4,6 +4,15 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// The crates that may do input and output. Any other crate, also a new one, must be pure.
+const SHELL: &[&str] = &[
+    "memkeeper", "treekeeper", "treekeeper-agent", "treekeeper-app", "treekeeper-config", "treekeeper-daemon", "treekeeper-engine", "treekeeper-git",
+    "treekeeper-gssapi", "treekeeper-http", "treekeeper-process", "treekeeper-session", "treekeeper-zookeeper",
+];
+
+/// The crates that are not released.
+pub const FOR_TESTS: &[&str] = &["treekeeper-sim", "treekeeper-testkit", "treekeeper-torture"];
+
 /// A source file and what is in it.
 #[derive(Clone, Debug)]
 pub struct Source {
@@ -31,10 +40,9 @@ impl Source {
         self.path.split('/').nth(1).unwrap_or_default()
     }
 
-    /// Returns whether it belongs to one of the crates of the pure core.
-    pub fn is_in_core(&self) -> bool {
-        let part = self.krate().strip_prefix("treekeeper-");
-        matches!(part, Some("model" | "sources" | "sync" | "core"))
+    /// Returns whether it belongs to a pure crate.
+    pub fn is_pure(&self) -> bool {
+        is_pure(self.krate())
     }
 
     /// Returns the module path: `crates/x/src/plan/diff.rs` is `[plan, diff]`, a `lib.rs` is `[lib]`.
@@ -47,6 +55,11 @@ impl Source {
         }
         names
     }
+}
+
+/// Returns whether a crate must do no input or output.
+pub fn is_pure(krate: &str) -> bool {
+    !SHELL.contains(&krate) && !FOR_TESTS.contains(&krate)
 }
 
 /// Fails if there is any fault.

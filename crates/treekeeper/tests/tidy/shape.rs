@@ -18,9 +18,9 @@ const IMPURE_NAMES: &[&str] = &["tokio", "SystemTime", "Instant", "treekeeper_zo
 const HOME_OF_CODES: &str = "crates/treekeeper-model/src/code.rs";
 
 #[test]
-fn core_crates_perform_no_io() {
+fn pure_crates_perform_no_io() {
     let sources = production_sources();
-    let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
+    let core: Vec<Source> = sources.into_iter().filter(Source::is_pure).collect();
     report(&impure(&core));
 }
 
@@ -32,7 +32,8 @@ fn impure(sources: &[Source]) -> Vec<String> {
         for module in IMPURE.iter().filter(|module| modules.contains(**module)) {
             faults.push(format!("{}: names std::{module}", source.path));
         }
-        for name in IMPURE_NAMES.iter().filter(|name| words(&text).contains(**name)) {
+        let words = words(&text);
+        for name in IMPURE_NAMES.iter().filter(|name| words.contains(**name)) {
             faults.push(format!("{}: names {name}", source.path));
         }
     }
@@ -171,7 +172,7 @@ fn machines(path: &str, text: &str) -> Vec<String> {
 #[test]
 fn each_lint_detects_its_violation() {
     let made = |path: &str, text: &str| [Source::made(path, text)];
-    let core = |text: &str| made("crates/treekeeper-core/src/plan/mod.rs", text);
+    let core = |text: &str| made("crates/treekeeper-plan/src/lib.rs", text);
     assert_eq!(
         impure(&core("use std::{fmt, fs::File};\nfn f(at: Instant) {}\n")).len(),
         2
@@ -183,7 +184,7 @@ fn each_lint_detects_its_violation() {
     assert!(without_a_head(&core("//! A head.\n")).is_empty());
     assert_eq!(long_files(&core(&"x\n".repeat(1_001)), &[]).len(), 1);
     assert!(long_files(&core(&"x\n".repeat(1_000)), &[]).is_empty());
-    let known = [("crates/treekeeper-core/src/plan/mod.rs", "why")];
+    let known = [("crates/treekeeper-plan/src/lib.rs", "why")];
     assert!(long_files(&core(&"x\n".repeat(1_001)), &known).is_empty());
     assert_eq!(
         long_files(&core("x\n"), &known).len(),
@@ -259,7 +260,8 @@ fn front_ends_do_not_bypass_the_service_layer() {
             continue;
         }
         let text = source.production();
-        let paths = text.split("treekeeper_app::").skip(1);
+        let crates = ["treekeeper_app::", "treekeeper_engine::", "treekeeper_session::"];
+        let paths = crates.iter().flat_map(|krate| text.split(krate).skip(1));
         let paths: String = paths
             .filter_map(|rest| rest.split([';', '(']).next())
             .collect::<Vec<_>>()

@@ -3,20 +3,27 @@
 use crate::commands::names;
 use crate::scan::{Source, is_of_a_name, production_sources, report};
 
-/// The modules with text for users.
-const MODULES_OF_WORDS: &[&str] = &["report", "status", "remedies", "explain"];
+/// Returns whether a source has text for users.
+fn has_words(source: &Source) -> bool {
+    let module = &source.module()[0];
+    match source.krate() {
+        "treekeeper-report" => module != "notification",
+        "treekeeper-status" => module != "observation" && module != "outcome",
+        "treekeeper-sync" => module == "remedies",
+        _ => false,
+    }
+}
 
 #[test]
-fn core_crates_mention_no_cli_commands_or_flags() {
+fn pure_crates_mention_no_cli_commands_or_flags() {
     let sources = production_sources();
     let commands = names(&sources);
-    let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
+    let core: Vec<Source> = sources.into_iter().filter(Source::is_pure).collect();
     report(&faults(&core, &commands));
 }
 
 fn faults(sources: &[Source], commands: &[String]) -> Vec<String> {
     let mut faults = Vec::new();
-    let has_words = |source: &&Source| MODULES_OF_WORDS.contains(&source.module()[0].as_str());
     for source in sources.iter().filter(|source| !has_words(source)) {
         for (number, line) in source.production().lines().enumerate() {
             if names_a_flag(line) || names_a_command(line, commands) {
@@ -52,10 +59,10 @@ fn names_a_command(line: &str, commands: &[String]) -> bool {
 }
 
 #[test]
-fn cli_command_or_flag_in_a_core_crate_is_detected() {
+fn cli_command_or_flag_in_a_pure_crate_is_detected() {
     let commands = ["status".to_owned(), "dev-server".to_owned()];
     let found = |module: &str, text: &str| {
-        let path = format!("crates/treekeeper-core/src/{module}");
+        let path = format!("crates/treekeeper-sync/src/{module}");
         faults(&[Source::made(&path, text)], &commands).len()
     };
     assert_eq!(found("gate.rs", "let x = \"add `--force` to it\";\n"), 1);
@@ -64,7 +71,7 @@ fn cli_command_or_flag_in_a_core_crate_is_detected() {
     let fine = "// `treekeeper status --json`\nlet x = \"a lock--0; treekeeper also\";\n";
     assert_eq!(found("gate.rs", fine), 0);
     assert_eq!(
-        found("report/remedies.rs", "let x = \"`treekeeper status --json`\";\n"),
+        found("remedies/fixes.rs", "let x = \"`treekeeper status --json`\";\n"),
         0
     );
 }

@@ -83,11 +83,13 @@ fn filled(command: &str) -> Option<String> {
 #[test]
 fn commands_suggested_in_messages_are_valid() {
     let mut commands = Vec::new();
-    for name in ["", "-app", "-core", "-daemon", "-sources", "-sync"] {
-        collect(
-            Path::new(&format!("{}{name}/src", env!("CARGO_MANIFEST_DIR"))),
-            &mut commands,
-        );
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for krate in std::fs::read_dir(crates).unwrap() {
+        let krate = krate.unwrap().path();
+        let manifest = std::fs::read_to_string(krate.join("Cargo.toml")).unwrap();
+        if !manifest.contains("publish = false") {
+            collect(&krate.join("src"), &mut commands);
+        }
     }
     assert!(commands.len() > 50, "{commands:?}");
     let faults: Vec<String> = commands

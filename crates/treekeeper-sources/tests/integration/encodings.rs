@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use treekeeper_model::SourceFile;
+use treekeeper_sources::{Rules, read};
 use treekeeper_treefile::{Diagnostic, ParseLimits, canonical, warnings};
-
-use super::{Rules, read};
 
 #[test]
 fn byte_order_marks_and_line_endings_do_not_affect_results() {

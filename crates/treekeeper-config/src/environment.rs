@@ -15,9 +15,12 @@ use super::{Layer, Source, fault};
 const ZOOKEEPER_OF_THE_ORIGINAL: &str = "ZC_ZK_CONNECTION_STRING";
 /// Names the configuration file.
 pub(crate) const CONFIG_FILE: &str = "TREEKEEPER_CONFIG";
+/// Shortens the pauses of a daemon in a debug build.
+pub const TEST_PACE: &str = "TREEKEEPER_TEST_PACE";
 /// Variables that do not correspond to a key. The agent passes some of them to deploy commands.
 const OTHERS: &[&str] = &[
     CONFIG_FILE,
+    TEST_PACE,
     "TREEKEEPER_ACTOR",
     "TREEKEEPER_HOST",
     "TREEKEEPER_PREVIOUS",

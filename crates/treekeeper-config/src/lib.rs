@@ -28,7 +28,7 @@ use std::path::PathBuf;
 
 pub use catalogue::{KeyEntry, Section, schema, sections};
 pub use clusters::Sources;
-pub use environment::{all_set as variables_set, unknown as variables_unknown};
+pub use environment::{TEST_PACE, all_set as variables_set, unknown as variables_unknown};
 pub use files::{ACL_HINT, auth, read_text, searched};
 pub use keys::*;
 pub use origins::{ConfigReport, FileReport, Origin, ValueReport, report};

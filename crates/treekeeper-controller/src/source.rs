@@ -8,17 +8,18 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Revision, whole_seconds};
 use treekeeper_promotion::Branch;
 use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
+use treekeeper_reconciler::Schedule;
 
 use super::promoter::Promoter;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 
-/// The shortest time between two fetches, so that a burst of webhooks is coalesced.
-const FETCH_PAUSE: Duration = Duration::from_secs(1);
 
 /// One branch of one repository.
 pub struct Source {
     poll: Duration,
+    /// The shortest time between two fetches, so that a burst of webhooks is coalesced.
+    pace: Duration,
     /// How many fetches were requested.
     requests: Signal<u64>,
     fetched: Signal<Fetched>,
@@ -47,9 +48,10 @@ pub(super) fn overdue_fetch() -> Failure {
 
 impl Source {
     /// Returns a source that has not been fetched.
-    pub fn new(poll: Duration) -> Source {
+    pub fn new(schedule: Schedule) -> Source {
         Source {
-            poll,
+            poll: schedule.poll,
+            pace: schedule.pace,
             requests: Signal::new(0),
             fetched: Signal::default(),
         }
@@ -90,7 +92,7 @@ impl Source {
         cancel: &R::Cancel,
     ) {
         let mut requests = self.requests.subscribe();
-        let mut retry = FETCH_PAUSE;
+        let mut retry = self.pace;
         while !runtime.is_cancelled(cancel) {
             let began = runtime.now();
             let mut next = self.fetched();
@@ -135,7 +137,7 @@ impl Source {
             retry = if next.failure.is_some() {
                 (retry * 2).min(self.poll)
             } else {
-                FETCH_PAUSE
+                self.pace
             };
             let pause = if next.failure.is_some() { retry } else { self.poll };
             promoter.follow(&next.branch);
@@ -146,7 +148,7 @@ impl Source {
 
                 // A burst of requests must not cause a burst of fetches.
                 runtime
-                    .sleep(FETCH_PAUSE.saturating_sub(runtime.since(began)))
+                    .sleep(self.pace.saturating_sub(runtime.since(began)))
                     .await;
             };
             runtime.until_cancelled(cancel, waiting).await;

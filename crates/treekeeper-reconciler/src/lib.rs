@@ -26,13 +26,9 @@ pub use schedule::{Drift, Holds, Role, Schedule, Syncing};
 /// The znode in which replicas share the sign-ins that have ended.
 pub const LOGOUTS_PATH: &str = "/treekeeper/logouts";
 
-/// The shortest time between two checks of changed znodes. The first change after a quiet period is checked at once,
-/// and the following changes are coalesced.
-const CHANGE_CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// The shorter pause that applies when a replica has gone or an operator is waiting.
+/// The shortest time between two checks of changed znodes when a replica has gone or an operator is waiting.
 const COORDINATION_CHECK_PAUSE: Duration = Duration::from_millis(100);
-/// The first pause after a failure; it doubles up to [`RETRY_MAX`].
-const RETRY_MIN: Duration = Duration::from_secs(1);
+/// The longest pause after failed polls.
 const RETRY_MAX: Duration = Duration::from_secs(300);
 /// The longest pause between two attempts to open a session.
 const JOIN_MAX: Duration = Duration::from_secs(10);
@@ -204,10 +200,11 @@ impl Reconciler {
             Event::Elected(role) => self.elected(role, now),
             Event::Disconnected => self.role = None,
             // `hooks` coalesces the webhooks that signal a push to the branch.
-            Event::Hook => self.hooks.came(now),
-            // Another client has written. The pause limits how often the changed znodes are checked.
+            Event::Hook => self.hooks.came(now, self.schedule.pace),
+            // Another client has written. The first change after a quiet period is checked at once, and the
+            // following changes are coalesced.
             Event::Written => {
-                self.schedule_change_check(now.max(self.last_change_check + CHANGE_CHECK_PAUSE))
+                self.schedule_change_check(now.max(self.last_change_check + self.schedule.pace))
             }
             Event::CoordinationChanged => {
                 self.schedule_change_check(now.max(self.last_change_check + COORDINATION_CHECK_PAUSE))
@@ -314,7 +311,7 @@ impl Reconciler {
             Ending::Failed => self.failed_joins.saturating_add(1),
             _ => 0,
         };
-        let longest = doubled(self.failed_joins).min(JOIN_MAX);
+        let longest = doubled(self.schedule.pace, self.failed_joins).min(JOIN_MAX);
         self.join_at = now + self.jitter.part_of(longest);
     }
 
@@ -352,7 +349,7 @@ impl Reconciler {
             ((_, due), Some(at)) if role == Role::Standby && at <= due.max(now) => (Work::Forward, at),
             (next, _) => next,
         };
-        let due = due.max(self.rate_limiter.next_at());
+        let due = due.max(self.rate_limiter.next_at(self.schedule.pace));
 
         // Changed znodes are checked only while no other task is due.
         if due > now {
@@ -370,7 +367,7 @@ impl Reconciler {
             };
         }
 
-        self.rate_limiter.take(now);
+        self.rate_limiter.take(now, self.schedule.pace);
         // Any later event causes one more poll or comparison.
         match work {
             Work::Deploy | Work::Plan => self.poll.begin(),
@@ -470,13 +467,14 @@ impl Reconciler {
 
     /// Returns a randomized delay that doubles with each unsuccessful poll.
     fn retry_pause(&mut self) -> Duration {
-        self.jitter.part_of(doubled(self.failed_polls).min(RETRY_MAX))
+        let longest = doubled(self.schedule.pace, self.failed_polls).min(RETRY_MAX);
+self.jitter.part_of(longest)
     }
 }
 
 /// Returns the longest pause after this many failures in a row.
-fn doubled(failures: u32) -> Duration {
-    RETRY_MIN.saturating_mul(1 << failures.saturating_sub(1).min(16))
+fn doubled(first: Duration, failures: u32) -> Duration {
+    first.saturating_mul(1 << failures.saturating_sub(1).min(16))
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::time::Duration;
 /// The time since the daemon started, by a monotonic clock.
 pub type Moment = Duration;
 
-/// The time without webhooks after which the next webhook is handled at once.
-const QUIET: Duration = Duration::from_secs(1);
-/// The longest time that a steady stream of webhooks can delay the poll.
-const BURST_MAX: Duration = Duration::from_secs(5);
-/// The most tasks that may start within a minute.
-const WORKS_A_MINUTE: u32 = 30;
+/// The most paces by which a steady stream of webhooks can delay the poll.
+const BURST_PACES_MAX: u32 = 5;
+/// The most tasks that may start in a burst.
+const BURST_TASKS_MAX: u32 = 30;
+/// The paces after which the rate limit allows one more task.
+const PACES_PER_TASK: u32 = 2;
 
 /// The due time of a recurring task: its scheduled time, or an earlier time that an event has requested.
 #[derive(Clone, Copy, Debug)]
@@ -64,15 +64,15 @@ pub(super) struct Burst {
 }
 
 impl WebhookCoalescer {
-    /// Records a webhook.
-    pub(super) fn came(&mut self, now: Moment) {
-        let is_quiet = self.last.is_none_or(|last| now.saturating_sub(last) >= QUIET);
+    /// Records a webhook. One pace without webhooks is a quiet period.
+    pub(super) fn came(&mut self, now: Moment, pace: Duration) {
+        let is_quiet = self.last.is_none_or(|last| now.saturating_sub(last) >= pace);
         self.last = Some(now);
         let began = self.waiting.map_or(now, |burst| burst.began);
         let due = if is_quiet {
             now
         } else {
-            (now + QUIET).min(began + BURST_MAX)
+            (now + pace).min(began + pace * BURST_PACES_MAX)
         };
         self.waiting = Some(Burst { began, due });
     }
@@ -88,7 +88,7 @@ impl WebhookCoalescer {
     }
 }
 
-/// The rate limit for tasks: a token bucket of [`WORKS_A_MINUTE`] that refills within a minute.
+/// The rate limit for tasks: a token bucket of [`BURST_TASKS_MAX`], which refills within a minute at the default pace.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RateLimiter {
     /// When the bucket will be full if no other task starts.
@@ -96,21 +96,19 @@ pub(super) struct RateLimiter {
 }
 
 impl RateLimiter {
-    const MINUTE: Duration = Duration::from_secs(60);
-
     pub(super) fn new(now: Moment) -> RateLimiter {
         RateLimiter { full_at: now }
     }
 
     /// Returns when the next task may start.
-    pub(super) fn next_at(self) -> Moment {
-        let cost = RateLimiter::MINUTE / WORKS_A_MINUTE;
-        (self.full_at + cost).saturating_sub(RateLimiter::MINUTE)
+    pub(super) fn next_at(self, pace: Duration) -> Moment {
+        let cost = pace * PACES_PER_TASK;
+        (self.full_at + cost).saturating_sub(cost * BURST_TASKS_MAX)
     }
 
     /// Takes a token for a task that starts.
-    pub(super) fn take(&mut self, now: Moment) {
-        self.full_at = self.full_at.max(now) + RateLimiter::MINUTE / WORKS_A_MINUTE;
+    pub(super) fn take(&mut self, now: Moment, pace: Duration) {
+        self.full_at = self.full_at.max(now) + pace * PACES_PER_TASK;
     }
 }
 

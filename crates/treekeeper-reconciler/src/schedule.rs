@@ -24,6 +24,10 @@ pub struct Schedule {
     /// How long git may be unreachable before self-healing stops, since the drift may be intended.
     #[default(Duration::from_secs(900))]
     pub stale_max: Duration,
+    /// The unit of the daemon's fixed pauses: between fetches, between checks of changed znodes, after a failure and
+    /// in its rate limit. Only tests change it.
+    #[default(Duration::from_secs(1))]
+    pub pace: Duration,
 }
 
 /// The policy for new commits.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use treekeeper_config::duration::duration;
-use treekeeper_config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
+use treekeeper_config::{MetricsKey, SecretPlace, ServeKeys, TEST_PACE, WebhookKeys, read_text};
 use treekeeper_controller::access::Tokens;
 use treekeeper_model::Problem;
 use treekeeper_model::remedy::Remedy;
@@ -13,8 +13,6 @@ use treekeeper_reconciler::Schedule;
 
 use super::tokens;
 
-/// The shortest poll interval. Faster polling would load the remote and gain nothing over a webhook.
-const POLL_MIN: Duration = Duration::from_secs(1);
 /// The shortest secret of a webhook: a shorter one can be guessed.
 const SECRET_BYTES_MIN: usize = 16;
 
@@ -52,8 +50,9 @@ impl ServeSettings {
             poll: duration("serve.poll", &keys.poll)?,
             rescan: duration("serve.rescan", &keys.rescan)?,
             stale_max: duration("serve.stale_max", &keys.stale_max)?,
+            pace: pace()?,
         };
-        if schedule.poll.min(schedule.rescan) < POLL_MIN {
+        if schedule.poll.min(schedule.rescan) < schedule.pace {
             return Err(Problem::configuration(
                 "serve.poll and serve.rescan must be at least 1s",
             ));
@@ -174,6 +173,14 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
             secret.len()
         ))
         .with_remedy(Remedy::custom("generate a secret with `openssl rand -hex 32`")))
+    }
+}
+
+/// Returns the unit of the daemon's fixed pauses. Tests shorten it, and a release build ignores them.
+fn pace() -> Result<Duration, Problem> {
+    match std::env::var(TEST_PACE) {
+        Ok(text) if cfg!(debug_assertions) => duration(TEST_PACE, &text),
+        _ => Ok(Schedule::default().pace),
     }
 }
 

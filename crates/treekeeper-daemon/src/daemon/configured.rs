@@ -126,26 +126,26 @@ fn disclosure(clusters: &[(Settings, NotifierSettings)], tokens: &Tokens) -> Dis
 
 type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), (Arc<Source>, Repository)>;
 
-/// Returns a source for each branch, which polls at the shortest interval of its clusters.
+/// Returns a source for each branch, which schedules at the shortest interval of its clusters.
 fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<Sources<'a>, Problem> {
     if !fleet.has_sections {
         return Ok(Sources::new());
     }
 
-    let mut polls = Vec::new();
+    let mut schedules = Vec::new();
     for (settings, repository) in fleet.clusters.iter().zip(repositories) {
         let serve = settings
             .serve()
             .map_err(|problem| fleet.of_cluster(settings, problem))?;
-        polls.push((serve.schedule.poll, repository));
+        schedules.push((serve.schedule, repository));
     }
 
-    polls.sort_by_key(|(poll, _)| *poll);
+    schedules.sort_by_key(|(schedule, _)| schedule.poll);
     let mut sources = Sources::new();
-    for (poll, repository) in polls {
+    for (schedule, repository) in schedules {
         sources
             .entry(repository.origin())
-            .or_insert_with(|| (Arc::new(Source::new(poll)), repository.clone()));
+            .or_insert_with(|| (Arc::new(Source::new(schedule)), repository.clone()));
     }
     Ok(sources)
 }

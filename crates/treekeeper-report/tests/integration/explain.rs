@@ -62,7 +62,10 @@ fn error_codes_in_the_source_match_the_catalog() {
     for krate in fs::read_dir(crates).unwrap() {
         // A code that only the simulator names is not given by the product.
         let krate = krate.unwrap().path();
-        if !fs::read_to_string(krate.join("Cargo.toml")).unwrap().contains("publish = false") {
+        if !fs::read_to_string(krate.join("Cargo.toml"))
+            .unwrap()
+            .contains("publish = false")
+        {
             collect(&krate.join("src"), &mut named);
         }
     }

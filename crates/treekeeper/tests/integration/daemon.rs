@@ -26,6 +26,7 @@ use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};
 
 use crate::support::fixture::Fixture;
+use crate::support::foreground::PACE;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::wait;
 use crate::support::requests::IDLE_TIME_MIN;
@@ -49,6 +50,7 @@ const RARELY: Schedule = Schedule {
     poll: Duration::from_secs(3_600),
     rescan: Duration::from_secs(3_600),
     stale_max: Duration::from_secs(3_600),
+    pace: PACE,
 };
 
 /// A running daemon; it ends when this is dropped.

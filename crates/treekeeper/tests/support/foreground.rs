@@ -5,10 +5,15 @@ use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
+use treekeeper_config::TEST_PACE;
+
 use crate::support::treekeeper::Treekeeper;
 
 /// How long a line, or the end, may take. The demo plays its whole story before one, beside other tests.
 const TIME_MAX: Duration = Duration::from_secs(180);
+
+/// The unit of a daemon's fixed pauses in tests, in place of a second.
+pub const PACE: Duration = Duration::from_millis(100);
 
 /// A running command; it is killed when it is dropped.
 pub struct Foreground {
@@ -19,8 +24,7 @@ pub struct Foreground {
 impl Foreground {
     /// Starts a command.
     pub fn start(treekeeper: &Treekeeper, arguments: &[&str]) -> Foreground {
-        let mut child = treekeeper
-            .command(arguments)
+        let mut child = paced(treekeeper, arguments)
             .spawn()
             .expect("treekeeper can be started");
         let stdout = child.stdout.take().expect("the output size is a pipe");
@@ -34,7 +38,7 @@ impl Foreground {
     pub fn start_with_messages(treekeeper: &Treekeeper, arguments: &[&str]) -> Foreground {
         let (output, input) = std::io::pipe().expect("a pipe");
         let shared = input.try_clone().expect("a pipe can be shared");
-        let mut command = treekeeper.command(arguments);
+        let mut command = paced(treekeeper, arguments);
         let child = command.stdout(shared).stderr(input).spawn();
         Foreground {
             child: child.expect("treekeeper can be started"),
@@ -103,6 +107,13 @@ impl Foreground {
         }
         text
     }
+}
+
+/// Returns a command whose pauses are short if it is a daemon.
+fn paced(treekeeper: &Treekeeper, arguments: &[&str]) -> Command {
+    let mut command = treekeeper.command(arguments);
+    command.env(TEST_PACE, format!("{}ms", PACE.as_millis()));
+    command
 }
 
 fn without_time(line: &str) -> &str {

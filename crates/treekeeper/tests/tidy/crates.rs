@@ -13,10 +13,21 @@ type Graph = BTreeMap<String, BTreeSet<String>>;
 const ONLY: &[(&str, &[&str])] = &[
     ("treekeeper-git", &["treekeeper-model", "treekeeper-process"]),
     ("treekeeper-plan", &["treekeeper-model", "treekeeper-secrets"]),
-    ("treekeeper-solr", &["treekeeper-formats", "treekeeper-model", "treekeeper-plan", "treekeeper-secrets"]),
+    (
+        "treekeeper-solr",
+        &[
+            "treekeeper-formats",
+            "treekeeper-model",
+            "treekeeper-plan",
+            "treekeeper-secrets",
+        ],
+    ),
     // What a test sees must not depend on what it tests.
     ("treekeeper-testkit", &["memkeeper", "treekeeper-wire"]),
-    ("treekeeper-torture", &["memkeeper", "treekeeper-testkit", "treekeeper-wire"]),
+    (
+        "treekeeper-torture",
+        &["memkeeper", "treekeeper-testkit", "treekeeper-wire"],
+    ),
 ];
 
 /// Crates, and one crate that they must not reach.
@@ -40,7 +51,10 @@ fn clippy_forbids_side_effects_in_every_pure_crate() {
     };
     let mut lacking = Vec::from_iter(workspace().into_keys());
     lacking.retain(|krate| is_pure(krate) && !has_rules(krate));
-    assert!(lacking.is_empty(), "link treekeeper-model's clippy.toml into {lacking:?}");
+    assert!(
+        lacking.is_empty(),
+        "link treekeeper-model's clippy.toml into {lacking:?}"
+    );
 }
 
 #[test]
@@ -72,7 +86,10 @@ fn diagram(page: &str) -> Graph {
     };
     let mut graph = Graph::new();
     for (from, targets) in page.lines().filter_map(|line| line.split_once(" --> ")) {
-        graph.entry(full(from)).or_default().extend(targets.split('&').map(full));
+        graph
+            .entry(full(from))
+            .or_default()
+            .extend(targets.split('&').map(full));
     }
     graph
 }
@@ -111,7 +128,9 @@ fn differences(drawn: &Graph, actual: &Graph) -> Vec<String> {
     let mut faults = Vec::new();
     for krate in crates {
         for other in reached(drawn, krate).symmetric_difference(&reached(actual, krate)) {
-            faults.push(format!("ARCHITECTURE.md: the diagram is wrong about {krate} and {other}"));
+            faults.push(format!(
+                "ARCHITECTURE.md: the diagram is wrong about {krate} and {other}"
+            ));
         }
     }
     faults
@@ -120,12 +139,30 @@ fn differences(drawn: &Graph, actual: &Graph) -> Vec<String> {
 #[test]
 fn forbidden_dependency_is_detected() {
     for (arrows, fault) in [
-        ("git --> process\nprocess --> sync", "treekeeper-git must not depend on treekeeper-sync"),
-        ("solr --> treefile", "treekeeper-solr must not depend on treekeeper-treefile"),
-        ("status --> http", "treekeeper-status must not depend on treekeeper-http"),
-        ("app --> testkit", "treekeeper-app must not depend on treekeeper-testkit"),
-        ("testkit --> zookeeper", "treekeeper-testkit must not depend on treekeeper-zookeeper"),
-        ("agent --> daemon", "treekeeper-agent must not depend on treekeeper-daemon"),
+        (
+            "git --> process\nprocess --> sync",
+            "treekeeper-git must not depend on treekeeper-sync",
+        ),
+        (
+            "solr --> treefile",
+            "treekeeper-solr must not depend on treekeeper-treefile",
+        ),
+        (
+            "status --> http",
+            "treekeeper-status must not depend on treekeeper-http",
+        ),
+        (
+            "app --> testkit",
+            "treekeeper-app must not depend on treekeeper-testkit",
+        ),
+        (
+            "testkit --> zookeeper",
+            "treekeeper-testkit must not depend on treekeeper-zookeeper",
+        ),
+        (
+            "agent --> daemon",
+            "treekeeper-agent must not depend on treekeeper-daemon",
+        ),
     ] {
         assert_eq!(forbidden(&diagram(arrows)), [fault]);
     }

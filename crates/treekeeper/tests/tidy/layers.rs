@@ -9,12 +9,46 @@ const OTHERS: &str = "*";
 
 /// The layers within each crate that has any. Imports point down only.
 const LAYERS: &[(&str, &[(&str, u8)])] = &[
-    ("treekeeper-model", &[("code", 0), ("remedy", 0), ("strings", 0), ("options", 1), ("values", 1), ("znodes", 2), ("records", 3), ("commit", 4), ("errors", 4), ("lib", 9)]),
+    (
+        "treekeeper-model",
+        &[
+            ("code", 0),
+            ("remedy", 0),
+            ("strings", 0),
+            ("options", 1),
+            ("values", 1),
+            ("znodes", 2),
+            ("records", 3),
+            ("commit", 4),
+            ("errors", 4),
+            ("lib", 9),
+        ],
+    ),
     ("treekeeper-treefile", &[("expression", 0), (OTHERS, 1)]),
-    ("treekeeper-sync", &[("action", 0), ("gate", 1), ("operation", 2), ("intervention", 3), ("exchange", 4), ("remedies", 4), ("lib", 9)]),
-    ("treekeeper-status", &[("observation", 0), ("outcome", 0), (OTHERS, 1)]),
-    ("treekeeper-report", &[("explain", 0), (OTHERS, 1), ("notification", 2)]),
-    ("treekeeper-controller", &[("access", 0), ("admission", 0), (OTHERS, 1)]),
+    (
+        "treekeeper-sync",
+        &[
+            ("action", 0),
+            ("gate", 1),
+            ("operation", 2),
+            ("intervention", 3),
+            ("exchange", 4),
+            ("remedies", 4),
+            ("lib", 9),
+        ],
+    ),
+    (
+        "treekeeper-status",
+        &[("observation", 0), ("outcome", 0), (OTHERS, 1)],
+    ),
+    (
+        "treekeeper-report",
+        &[("explain", 0), (OTHERS, 1), ("notification", 2)],
+    ),
+    (
+        "treekeeper-controller",
+        &[("access", 0), ("admission", 0), (OTHERS, 1)],
+    ),
     (
         "treekeeper-zookeeper",
         &[
@@ -35,8 +69,35 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
         "memkeeper",
         &[("database", 0), ("wire", 1), ("server", 2), ("lib", 9)],
     ),
-    ("treekeeper-app", &[("actor", 0), ("worker", 0), ("files", 0), ("repository", 0), ("inspect", 1), ("operate", 2), ("deploy", 3), ("doctor", 3), ("promotion", 4), ("settings", 5), ("authoring", 6), ("service", 6), ("remote", 7), ("lib", 9)]),
-    ("treekeeper-daemon", &[("supervisor", 0), ("notifier", 1), ("server", 1), ("daemon", 2), ("lib", 9)]),
+    (
+        "treekeeper-app",
+        &[
+            ("actor", 0),
+            ("worker", 0),
+            ("files", 0),
+            ("repository", 0),
+            ("inspect", 1),
+            ("operate", 2),
+            ("deploy", 3),
+            ("doctor", 3),
+            ("promotion", 4),
+            ("settings", 5),
+            ("authoring", 6),
+            ("service", 6),
+            ("remote", 7),
+            ("lib", 9),
+        ],
+    ),
+    (
+        "treekeeper-daemon",
+        &[
+            ("supervisor", 0),
+            ("notifier", 1),
+            ("server", 1),
+            ("daemon", 2),
+            ("lib", 9),
+        ],
+    ),
     (
         "treekeeper-testkit",
         &[
@@ -134,7 +195,9 @@ fn gone(sources: &[Source], layers: &[(&str, &[(&str, u8)])]) -> Vec<String> {
             let mut of_crate = sources.iter().filter(|source| source.krate() == *krate);
             of_crate.any(|source| source.module()[0] == module)
         };
-        let absent = modules.iter().filter(|(module, _)| *module != OTHERS && !is_there(module));
+        let absent = modules
+            .iter()
+            .filter(|(module, _)| *module != OTHERS && !is_there(module));
         gone.extend(absent.map(|(module, _)| format!("{krate} has no `{module}`: take it off LAYERS")));
     }
     gone
@@ -184,25 +247,42 @@ fn imported_modules(text: &str, module: &[String]) -> BTreeSet<String> {
 
 #[test]
 fn upward_or_sibling_import_is_detected() {
-    let found = |path: &str, text: &str| faults(&[Source::made(&format!("crates/treekeeper-{path}"), text)]).join("\n");
-    let up = found("sync/src/gate/blocker.rs", "use crate::{action::Step, operation};");
-    assert_eq!(up, "crates/treekeeper-sync/src/gate/blocker.rs: `gate` must not import `operation`");
+    let found = |path: &str, text: &str| {
+        faults(&[Source::made(&format!("crates/treekeeper-{path}"), text)]).join("\n")
+    };
+    let up = found(
+        "sync/src/gate/blocker.rs",
+        "use crate::{action::Step, operation};",
+    );
+    assert_eq!(
+        up,
+        "crates/treekeeper-sync/src/gate/blocker.rs: `gate` must not import `operation`"
+    );
     let up = found("sync/src/gate/blocker.rs", "let x = super::super::exchange::x();");
     assert!(up.ends_with("must not import `exchange`"), "{up}");
     let aside = found("daemon/src/server/mod.rs", "use crate::notifier::notify;");
     assert!(aside.ends_with("`server` must not import `notifier`"), "{aside}");
     let into_root = found("status/src/observation.rs", "use crate::ClusterStatus;");
-    assert!(into_root.ends_with("must not import `ClusterStatus`"), "{into_root}");
+    assert!(
+        into_root.ends_with("must not import `ClusterStatus`"),
+        "{into_root}"
+    );
     let nowhere = found("sync/src/attic.rs", "");
     assert!(nowhere.contains("is on no layer"), "{nowhere}");
 
     let known = [Source::made("crates/treekeeper-sync/src/gate.rs", "")];
     assert_eq!(
-        gone(&known, &[("treekeeper-sync", &[("gate", 1), ("attic", 1), (OTHERS, 2)])]),
+        gone(
+            &known,
+            &[("treekeeper-sync", &[("gate", 1), ("attic", 1), (OTHERS, 2)])]
+        ),
         ["treekeeper-sync has no `attic`: take it off LAYERS"]
     );
 
     let fine = "use crate::action::Step;\nuse super::stopped;\n#[cfg(test)]\nuse crate::exchange::x;\n";
     assert_eq!(found("sync/src/gate/blocker.rs", fine), "");
-    assert_eq!(found("status/src/table.rs", "use crate::{condition, outcome};"), "");
+    assert_eq!(
+        found("status/src/table.rs", "use crate::{condition, outcome};"),
+        ""
+    );
 }

@@ -6,8 +6,19 @@ use std::path::{Path, PathBuf};
 
 /// The crates that may do input and output. Any other crate, also a new one, must be pure.
 const SHELL: &[&str] = &[
-    "memkeeper", "treekeeper", "treekeeper-agent", "treekeeper-app", "treekeeper-config", "treekeeper-daemon", "treekeeper-engine", "treekeeper-git",
-    "treekeeper-gssapi", "treekeeper-http", "treekeeper-process", "treekeeper-session", "treekeeper-zookeeper",
+    "memkeeper",
+    "treekeeper",
+    "treekeeper-agent",
+    "treekeeper-app",
+    "treekeeper-config",
+    "treekeeper-daemon",
+    "treekeeper-engine",
+    "treekeeper-git",
+    "treekeeper-gssapi",
+    "treekeeper-http",
+    "treekeeper-process",
+    "treekeeper-session",
+    "treekeeper-zookeeper",
 ];
 
 /// The crates that are not released.

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -106,7 +105,7 @@ async fn live(fleet: &Rc<Fleet>) {
     let scene = &fleet.clusters[0].scene;
     let (clock, end) = (Clock::of(&scene.world), &scene.daemons.end);
     let promoter = Arc::new(Promoter::new(clock.time()));
-    let source = (!fleet.stages.is_empty()).then(|| Arc::new(Source::new(Duration::from_secs(60))));
+    let source = (!fleet.stages.is_empty()).then(|| Arc::new(Source::new(Schedule::default())));
     promoter.configure(Arc::clone(&fleet.stages), fleet.members());
     scene.daemons.promoter.replace(Some(Arc::clone(&promoter)));
     scene.daemons.clock.replace(Some(clock.clone()));

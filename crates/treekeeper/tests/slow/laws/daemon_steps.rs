@@ -63,7 +63,7 @@ impl Scene {
     }
 
     fn start_daemon(&mut self) {
-        self.fixture.start_daemon(&["--poll", "1s"]);
+        self.fixture.start_daemon(&["--poll", "400ms"]);
         self.has_daemon = true;
     }
 

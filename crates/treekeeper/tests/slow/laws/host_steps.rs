@@ -67,7 +67,7 @@ impl Scene {
     }
 
     fn start_daemon(&mut self) {
-        self.fixture.start_daemon(&["--poll", "1s"]);
+        self.fixture.start_daemon(&["--poll", "400ms"]);
     }
 
     fn machine(&self, host: &str) -> Treekeeper {

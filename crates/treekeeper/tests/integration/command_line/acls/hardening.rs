@@ -168,7 +168,7 @@ fn hardening_denies_anonymous_clients_access_to_every_internal_znode() {
     fixture.transcript("sync", 0);
     let ((web_1, _first), (web_2, _second)) = (agent(&fixture, "web-1"), agent(&fixture, "web-2"));
     converge(&fixture, &first, &["web-1", "web-2"]);
-    let (mut daemon, address) = fixture.serve(&["--drift", "heal", "--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--drift", "heal", "--poll", "400ms"]);
     fixture.keeper().set("/a", b"by hand");
     daemon.line_with("Healed");
     fixture.transcript(&format!("sync --server http://{address} --token-file token"), 0);

@@ -132,7 +132,7 @@ fn daemon_reloads_a_changed_principal_file_and_readers_see_its_status() {
     fixture.configure_login("keeper", "mode = 'enforce'");
     let rules = rule("/a", "self = 'cdrwa', solr = 'r'");
     let first = fixture.commit_with_settings("first", "/a\n  n = 1\n", &rules);
-    let (mut daemon, _) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
+    let (mut daemon, _) = fixture.serve(&["--poll", "400ms", "--drift", "heal"]);
     daemon.line_with(&format!("Synced to {first:.12}"));
     let reader = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with_environment("DIGEST", "reader:secret");

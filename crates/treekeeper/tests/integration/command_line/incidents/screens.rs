@@ -87,7 +87,7 @@ fn git_authentication_failure_is_shown_once_without_changing_the_state() {
     std::fs::remove_file(expired).unwrap();
     assert!(!run("status --fetch").stdout.contains("denied"));
 
-    let (_daemon, address) = fixture.serve(&["--url", &url, "--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--url", &url, "--poll", "400ms"]);
     wait("the first fetch", || get(&address, "/").1.contains("Up to date"));
     fixture.treekeeper.file("expired", "");
     wait("the warning", || {

@@ -148,7 +148,7 @@ fn unreadable_lock_or_state_is_reported_as_unknown() {
 fn daemon_detects_a_new_unreadable_znode_without_a_rescan() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", GOOD)]);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("the first sync", || state(&address)["state"] == "ok");
     create_unreadable(fixture.session(), "/a/b/hidden", CreateMode::Persistent);
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
@@ -164,7 +164,7 @@ fn replica_without_election_permission_reports_pauses() {
         .run(&["pause", "--sync", "--until", "1h"])
         .expect(0);
     create_unreadable(fixture.session(), "/treekeeper/leader", CreateMode::Persistent);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("the pause", || {
         let status = state(&address);
         status["state"] == "paused" && status["is_leader"] == false

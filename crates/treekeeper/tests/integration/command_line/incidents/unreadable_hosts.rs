@@ -267,7 +267,7 @@ fn no_commit_passes_while_the_roster_is_unreadable() {
 #[test]
 fn daemon_reports_an_unreadable_host_as_unknown_until_access_is_restored() {
     let fixture = Fixture::for_daemon();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("the first sync", || state(&address)["state"] == "ok");
     register(fixture.session(), "web-1");
     fixture.session().create("/treekeeper/pauses", b"damaged");
@@ -319,7 +319,7 @@ fn a_daemon_deploys_nothing_while_the_pauses_are_unreadable() {
     crate::command_line::stages::fleet_serve::hook(&address);
     waiting::wait("the running daemon to hold the commit", || is_held(&address));
     daemon.messages_until_ended("-TERM");
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("a new daemon to hold the commit", || {
         is_held(&address)
             && state(&address)["sentence"]
@@ -338,7 +338,7 @@ fn daemon_does_not_report_a_denied_read_as_an_outage() {
         .webhook(SECRET)
         .configuration(HEALTH)
         .build();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("the verdict", || state(&address)["verdict"]["state"] == "passed");
     hide(fixture.session(), "/treekeeper/promotion");
     fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);

@@ -100,7 +100,7 @@ fn assert_names(printed: &str, path: &str) {
 #[test]
 fn cluster_with_an_unreadable_record_is_never_reported_as_healthy() {
     let (fixture, _) = synced("0s");
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     let await_health = || wait("good health", || state(&address)["health"]["status"] == "healthy");
     await_health();
 
@@ -140,7 +140,7 @@ fn cluster_with_an_unreadable_record_is_never_reported_as_healthy() {
 #[test]
 fn commit_under_health_check_is_unknown_while_a_record_is_unreadable() {
     let (fixture, commit) = synced("1h");
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     let await_watch = || wait("the watch", || state(&address)["health"]["reason"] == "watching");
     await_watch();
 
@@ -173,7 +173,7 @@ fn stop_works_while_a_record_is_unreadable() {
 #[test]
 fn all_data_is_masked_while_the_list_of_decrypted_znodes_is_unreadable() {
     let (fixture, _) = synced("0s");
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     let session = &fixture.clusters["dev-1"].session;
     session.create("/vault", b"open sesame");
     let is_shown = || {

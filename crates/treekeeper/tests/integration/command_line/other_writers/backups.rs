@@ -285,7 +285,7 @@ fn automatic_rollback_of_the_daemon_is_not_refused_for_its_backup() {
          run = ['test', '!', '-e', {broken:?}]\n"
     ));
     let good = fixture.version();
-    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
     let bad = fixture.commit("bad", &[("a.zk", "/app\n  n = 2\n  /kept\n")]);
     fixture.wait_for_commit(&bad);
 

@@ -217,7 +217,7 @@ fn a_daemon_heals_and_overwrites_only_on_request() {
         .repository
         .commit(&[("treekeeper.toml", LINE), ("app.zk", "/app\n  n = 1\n")]);
     let admin = fixture.token("admin --role admin");
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal", "--tokens", "tokens"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--drift", "heal", "--tokens", "tokens"]);
     let send = |line: &str, body: &str| {
         let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
         request(&address, &head, body).1

@@ -54,7 +54,7 @@ fn plan_and_sync_warn_about_edits_to_application_owned_files() {
             assert!(said.contains(path), "{command}: {said}");
         }
     }
-    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "400ms"];
     let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
     commit_with_shop(&fixture, &[("c/shop/schema", "3"), ("c/shop/overlay", "3")]);

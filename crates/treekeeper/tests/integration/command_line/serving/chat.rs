@@ -34,7 +34,7 @@ impl Chats {
         fixture.configure(&format!("cluster = 'shop'\n{configuration}"));
         let good = fixture.push(1);
         fixture.run("sync --wait").expect(0);
-        fixture.start_daemon(&["--poll", "1s"]);
+        fixture.start_daemon(&["--poll", "400ms"]);
 
         let started = Chats { fixture, chats, good };
         started.wait_for("Deployed");

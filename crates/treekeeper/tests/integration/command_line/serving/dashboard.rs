@@ -384,7 +384,7 @@ fn pipeline_after(event: &str) -> (Fixture, Dashboard, String) {
     }
 
     let token = fixture.token("admin --role admin");
-    let (daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (daemon, address) = fixture.serve(&["--poll", "400ms", "--tokens", "tokens"]);
     let dashboard = Dashboard {
         _daemon: daemon,
         user: User { address, token },

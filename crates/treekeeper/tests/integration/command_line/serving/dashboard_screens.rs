@@ -7,7 +7,7 @@ use crate::support::other_client::OtherClient;
 use crate::support::requests::get;
 
 /// The arguments of a daemon that writes nothing.
-const PASSIVE: [&str; 6] = ["--poll", "1s", "--sync", "manual", "--drift", "report"];
+const PASSIVE: [&str; 6] = ["--poll", "400ms", "--sync", "manual", "--drift", "report"];
 
 /// Commits `app.zk` with a subject.
 fn commit(fixture: &Fixture, subject: &str, tree: &str) -> String {
@@ -193,7 +193,7 @@ fn timeline_follows_syncs_and_reports_unreadable_entries() {
     let fixture = Fixture::new();
     commit(&fixture, "First", "/app\n  workers = 1\n");
     fixture.run("sync").expect(0);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     page_with(&address, "/", ">live<");
 
     let entry = fixture.session().children("/treekeeper/history").remove(0);
@@ -267,7 +267,7 @@ fn recovered_cluster_and_held_commit_are_amber() {
     fixture.run("sync --wait").expect(9);
     commit(&fixture, "Add a till", "/app\n  workers = 0\n/till\n");
 
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     // While the daemon starts, a page can have either text without the other.
     let mut overview = String::new();
     wait("the recovery with an amber badge", || {

@@ -94,7 +94,7 @@ fn daemon_state_is_unknown_when_the_election_is_unreadable() {
 #[test]
 fn daemon_leaves_the_election_only_while_it_is_locked_out() {
     let mut fixture = Fixture::for_daemon();
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
     let owner = OtherClient::with(other_client::with_digest(fixture.connect(), "owner:secret"));
     let set_acl = |path, acl: &[Acl]| other_client::wait(owner.client().set_acl(path, acl, -1)).unwrap();
     let closed = [Acl::new(Permissions::ALL, "auth", "")];
@@ -125,7 +125,7 @@ fn with_leader() -> (Fixture, OtherClient) {
         .treekeeper
         .with_environment("LOGIN", "reader:secret")
         .with_environment("TREEKEEPER_AUTH_DIGEST", "{ env = 'LOGIN' }");
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
     fixture.wait_for_commit(&fixture.commit_value("first"));
     let owner = OtherClient::with(other_client::with_digest(fixture.connect(), "owner:secret"));
     (fixture, owner)

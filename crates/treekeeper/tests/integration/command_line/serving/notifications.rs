@@ -64,7 +64,7 @@ fn notifications_reach_command_http_and_slack_recipients() {
              [[notify]]\ncommand = ['sh', '-c', 'cat >> \"$0\"; echo >> \"$0\"', {log:?}]\n"
         )
     }).build();
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms", "--rescan", "1s"]);
     wait_for_event(&server, "synced");
     fixture
         .treekeeper
@@ -118,7 +118,7 @@ fn notification_is_retried_until_acknowledged() {
         .webhook(SECRET)
         .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
         .build();
-    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
     wait_for_event(&server, "synced");
     wait_for_empty_outbox(&fixture);
     assert_eq!(events(&server.received()), ["synced"; 4]);
@@ -148,7 +148,7 @@ fn failing_or_hanging_recipient_does_not_block_other_recipients() {
                 .concat()
         })
         .build();
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     let line = daemon.line_with("notifications to gone");
     let line = line.replace(&gone.url, "http://HOST");
     assert_snapshot!(line, @"warning: notifications to gone are disabled until the configuration is reloaded: http://HOST answered 410");

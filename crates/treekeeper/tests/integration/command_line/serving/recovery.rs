@@ -67,9 +67,9 @@ fn a_standby_reports_that_the_leader_cannot_fetch() {
     fixture.configure_clusters("git.retries = 0");
     let commit = fixture.push(1);
     let link = fixture.treekeeper.home().join("link");
-    let (_leader, leader) = fixture.serve(&["--poll", "1s", "--url", &format!("file://{}", link.display())]);
+    let (_leader, leader) = fixture.serve(&["--poll", "400ms", "--url", &format!("file://{}", link.display())]);
     wait("the election", || !state(&leader)["leader"].is_null());
-    let (_standby, standby) = fixture.serve(&["--poll", "1s"]);
+    let (_standby, standby) = fixture.serve(&["--poll", "400ms"]);
 
     let is_reported = || {
         state(&standby)["problems"]
@@ -96,7 +96,7 @@ fn command_interrupted_by_daemon_shutdown_does_not_fail_the_commit() {
         let fixture = Fixture::builder().clusters(&["a"]).build();
         fixture.configure_clusters(&format!("{section}\n{run}"));
         let first = fixture.push(1);
-        let (daemon, _) = fixture.serve(&["--poll", "1s"]);
+        let (daemon, _) = fixture.serve(&["--poll", "400ms"]);
         fixture.wait_for_verdict("a", &first, "passed");
 
         fixture.treekeeper.file("pid", daemon.id().to_string());

@@ -14,7 +14,7 @@ use crate::support::treekeeper::Treekeeper;
 #[test]
 fn push_is_deployed_after_a_poll_or_a_webhook() {
     let fixture = Fixture::for_daemon();
-    let (polling, _) = fixture.serve(&["--poll", "1s"]);
+    let (polling, _) = fixture.serve(&["--poll", "400ms"]);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     fixture.wait_for_commit(&commit);
     polling.signal("-TERM");
@@ -39,7 +39,7 @@ fn push_is_deployed_after_a_poll_or_a_webhook() {
 #[test]
 fn daemon_in_manual_mode_plans_without_syncing() {
     let fixture = Fixture::for_daemon();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--sync", "manual"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--sync", "manual"]);
     wait("the plan", || state(&address)["state"] == "pending");
     assert_eq!(fixture.hosts_text(), "");
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -133,7 +133,7 @@ fn logs_and_api_responses_contain_no_secrets() {
     let fixture = Fixture::for_daemon();
     let tree = |value: &str| format!("/app\n  password = 'canary-{value}'\n");
     fixture.repository.commit(&[("app.zk", &tree("one"))]);
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s", "--verbose"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms", "--rescan", "1s", "--verbose"]);
     wait("the first look", || state(&address)["state"] == "ok");
     fixture.session().set("/app", br#"{"password":"canary-two"}"#);
     wait("the report", || state(&address)["state"] == "drifted");
@@ -156,7 +156,7 @@ fn logs_and_api_responses_contain_no_secrets() {
 #[test]
 fn daemon_is_live_but_not_ready_while_zookeeper_is_unreachable() {
     let fixture = Fixture::for_daemon();
-    let nobody = ["--zookeeper", "127.0.0.1:1", "--poll", "1s"];
+    let nobody = ["--zookeeper", "127.0.0.1:1", "--poll", "400ms"];
     let offline = Treekeeper::offline().with(&["--url", &fixture.repository.url()]);
     let all = [&["serve", "--listen", "127.0.0.1:0"], &nobody[..]].concat();
     let mut daemon = Foreground::start_with_messages(&offline, &all);
@@ -176,7 +176,7 @@ fn daemon_starts_during_a_git_outage_and_recovers() {
     let fixture = Fixture::for_daemon();
     let away = fixture.repository.place("away");
     std::fs::rename(fixture.repository.path(), &away).expect("it is ours");
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     daemon.line_with("error[");
     wait("the reason", || {
         get(&address, "/readyz")

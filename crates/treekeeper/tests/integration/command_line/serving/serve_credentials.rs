@@ -79,7 +79,7 @@ fn only_the_status_is_served_until_tokens_are_configured() {
         .logins("on_drift = 'never-overwrite';\n")
         .build();
     let commit = fixture.commit_tree(&tree(DATA));
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the deployment", || state(&address)["commit"] == commit);
 
     // The refusal of a conflict quotes both sides.
@@ -124,7 +124,7 @@ fn errors_of_commits_and_hooks_quote_no_data() {
     let hook = "[[before_sync]]\nrun = ['sh', '-c', 'grep vetoed && exit 1; exit 0']\n";
     let fixture = Fixture::builder().logins(hook).build();
     let commit = fixture.commit_tree(&tree(DATA));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the deployment", || state(&address)["commit"] == commit);
 
     fixture.commit_tree(&tree(&format!("{DATA}-vetoed")));
@@ -162,7 +162,7 @@ fn failed_commit_is_shown_without_its_differences() {
     fixture.said(&["sync"]);
     fixture.configure_login("keeper", health);
     fixture.commit_tree(&tree(DATA));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the incident", || {
         read(&address, "/", "").1.contains("<dt>failed</dt>")
     });
@@ -178,7 +178,7 @@ fn output_is_withheld(settings: &str, failure: &str) {
     let run = format!("['sh', '-c', 'echo {DATA} >&2; exit 1']");
     fixture.configure_login("keeper", &settings.replace("RUN", &run));
     fixture.commit_tree(&tree("somebody"));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait(failure, || {
         let status = state(&address).to_string();
         status.contains("only with a token") && status.contains(failure)
@@ -212,7 +212,7 @@ fn output_of_a_command_needs_a_token() {
 fn output_of_an_agent_needs_a_token() {
     let fixture = Fixture::builder().logins("").build();
     fixture.commit_tree(&tree("nobody"));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the deployment", || state(&address)["state"] == "ok");
 
     let host = format!(r#"{{"error":"a check failed","error_tail":"{DATA}","repair_error":"{DATA}"}}"#);
@@ -239,7 +239,7 @@ fn credentials_of_one_cluster_close_all_clusters() {
         fixture.repository.url()
     ));
     let commit = fixture.commit_tree(&tree(DATA));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     for name in ["open", "closed"] {
         let status = format!("/api/v1/clusters/{name}/status");
         wait("the deployment", || {

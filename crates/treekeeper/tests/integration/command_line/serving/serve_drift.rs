@@ -14,7 +14,7 @@ fn push(fixture: &Fixture, n: usize) -> String {
 #[test]
 fn daemon_in_report_mode_keeps_drift_during_sync() {
     let fixture = Fixture::for_daemon();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the first sync", || state(&address)["state"] == "ok");
     fixture.session().create("/app/theirs", b"only copy");
     let commit = push(&fixture, 2);
@@ -28,7 +28,7 @@ fn daemon_in_report_mode_keeps_drift_during_sync() {
 #[test]
 fn healing_creates_a_backup_and_restored_znodes_are_kept() {
     let fixture = Fixture::for_daemon();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--drift", "heal"]);
     wait("the first sync", || state(&address)["state"] == "ok");
     fixture.session().create("/app/theirs", b"only copy");
     wait("the heal", || !fixture.session().exists("/app/theirs"));
@@ -63,7 +63,7 @@ fn oversized_backup_blocks_sync_until_an_admin_skips_it() {
         .configuration("on_drift = \"overwrite\"\n[backup]\nbytes_max = 500\n")
         .build();
     let [operator, admin] = ["operator", "admin"].map(|role| fixture.token(&format!("{role} --role {role}")));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--tokens", "tokens"]);
     fixture.wait_for_commit(&push(&fixture, 2));
     fixture.session().create("/app/theirs", &[7; 1_000]);
     let commit = push(&fixture, 3);
@@ -105,7 +105,7 @@ fn self_healing_skips_application_owned_znodes() {
     fixture
         .repository
         .commit(&[("app.zk", "/app\n  /a\n"), ("treekeeper.toml", settings)]);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--drift", "heal"]);
     wait("the first sync", || state(&address)["state"] == "ok");
     for path in ["/app/a/state", "/app/a/state/below", "/app/a/stray"] {
         fixture.session().create(path, b"theirs");
@@ -134,7 +134,7 @@ fn self_healing_honors_a_commit_that_only_adds_an_ignore_rule() {
             .commit(&[("m/f", "1"), ("treekeeper.toml", &mount)])
     };
     let first = commit("");
-    let (_daemon, _) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms", "--drift", "heal"]);
     fixture.wait_for_commit(&first);
     let second = commit("'theirs'");
     wait("the note", || {

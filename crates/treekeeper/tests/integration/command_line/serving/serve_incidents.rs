@@ -65,7 +65,7 @@ run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
         .webhook(SECRET)
         .configuration(hook)
         .build();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "ok");
     fixture.repository.commit(&[("app.zk", "/app\n  n = 1\n/new\n")]);
     wait("the command", || {

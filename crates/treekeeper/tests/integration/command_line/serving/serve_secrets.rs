@@ -135,7 +135,7 @@ fn planted_secrets_are_masked_everywhere() {
     commit_secrets(&fixture, "one", &[]);
     fixture.treekeeper.run(&["sync"]).expect(0);
     let (mut daemon, address) =
-        fixture.serve(&["--poll", "1s", "--sync", "manual", "--tokens", "tokens", "-vv"]);
+        fixture.serve(&["--poll", "400ms", "--sync", "manual", "--tokens", "tokens", "-vv"]);
     let send = |line: &str| {
         let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
         let mut answer = (0, String::new());

@@ -22,7 +22,7 @@ fn status_reports_stops_and_drift_while_git_hangs() {
     fixture.treekeeper = fixture
         .treekeeper
         .with_environment("PATH", &fixture.repository.path_with_git(&script));
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "ok");
     let observed = state(&address)["observed"].clone();
     assert!(
@@ -73,7 +73,7 @@ fn unreadable_commit_is_blocked_with_a_single_notification() {
             "[[notify]]\nevents = ['refused']\ncommand = ['sh', '-c', 'echo refused >> \"$0\"', {log:?}]\n"
         )
     }).build();
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the first look", || state(&address)["state"] == "ok");
     let bad = fixture
         .repository
@@ -159,7 +159,7 @@ fn plan_and_drift_remain_available_while_a_fetch_hangs() {
     fixture.treekeeper = fixture
         .treekeeper
         .with_environment("PATH", &fixture.repository.path_with_git(&script));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "ok");
     std::fs::write(&hang, "").expect("a file");
     fixture.repository.commit(&[("new.zk", "/new\n")]);
@@ -205,7 +205,7 @@ fn read_by_script(fixture: &Fixture, options: &str) -> String {
 #[test]
 fn one_script_reads_the_status_with_and_without_a_daemon() {
     let mut fixture = Fixture::for_daemon();
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
     let server = format!("--server http://{}", fixture.address());
     let expect = |expected: &str| {
         wait(expected, || read_by_script(&fixture, &server) == expected);

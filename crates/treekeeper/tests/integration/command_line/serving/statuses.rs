@@ -60,7 +60,7 @@ fn commit_status_uses_the_api_format_of_each_forge() {
     let said = |forge: &str, expected: Value, path: &str, header: (&str, String)| {
         let server = Receiver::start(&[Reply::Status(201)]);
         let fixture = fixture(forge, &server);
-        let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
+        let (mut daemon, _) = fixture.serve(&["--poll", "400ms"]);
         let commit = &head(&fixture);
         let request = wait_for_status(&fixture, &server, commit, "Deployed.");
         let text = request.text.replace(commit, "COMMIT");
@@ -109,7 +109,7 @@ fn commit_status_uses_the_api_format_of_each_forge() {
 fn commit_status_reports_success_after_convergence_and_failure_with_a_reason() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("github", &server);
-    let (mut daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
+    let (mut daemon, _) = fixture.serve(&["--poll", "400ms", "--rescan", "1s"]);
     wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
     fixture
         .session()
@@ -143,7 +143,7 @@ fn commit_status_is_retried_only_after_a_transient_failure() {
         let fixture = fixture("github", &server);
         // Without a sync to wait for, the first status is the final one.
         fixture.treekeeper.run(&["sync"]).expect(0);
-        let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+        let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
         wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
 
         let states: Vec<_> = server.received().iter().map(state).collect();
@@ -162,7 +162,7 @@ fn rate_limited_status_is_retried_after_the_requested_delay() {
         // A slow sync would report a pending status first, which the next status replaces.
         fixture.treekeeper.run(&["sync"]).expect(0);
         let began = Instant::now();
-        let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+        let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
         let received = server.wait_for(2);
         assert!(began.elapsed() >= Duration::from_secs(2), "{head}");
         assert_eq!(received[0].text, received[1].text);
@@ -173,7 +173,7 @@ fn rate_limited_status_is_retried_after_the_requested_delay() {
 fn renewed_forge_token_is_used_without_a_reload() {
     let server = Receiver::start(&[Reply::Status(401)]);
     let fixture = fixture("github", &server);
-    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
     server.wait_for(1);
     fixture.treekeeper.file("token", "renewed\n");
     let is_renewed = |request: &Received| request.header("authorization") == "Bearer renewed";
@@ -184,7 +184,7 @@ fn renewed_forge_token_is_used_without_a_reload() {
 fn commit_unknown_to_the_forge_does_not_block_later_statuses() {
     let server = Receiver::start(&[Reply::Status(404)]);
     let fixture = fixture("gitea", &server);
-    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms"]);
     server.wait_for(1);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let is_next = |request: &Received| request.line.contains(&commit);
@@ -195,7 +195,7 @@ fn commit_unknown_to_the_forge_does_not_block_later_statuses() {
 fn gitlab_receives_only_valid_state_transitions() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("gitlab", &server);
-    let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
+    let (_daemon, _) = fixture.serve(&["--poll", "400ms", "--rescan", "1s"]);
     wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
     let first = fixture.hosts_text();
     fixture.session().create("/hosts/one", br#"{"version":"older"}"#);
@@ -221,7 +221,7 @@ fn gitlab_receives_only_valid_state_transitions() {
 fn empty_token_file_is_ignored_while_other_secrets_reload() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("github", &server);
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     server.wait_for(1);
     fixture.treekeeper.file("token", "");
     daemon.line_with("has a token that is empty");

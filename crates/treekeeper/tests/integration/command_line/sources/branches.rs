@@ -59,7 +59,7 @@ fn daemon_ignores_the_checked_out_branch() {
     let merged = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
     let unmerged = fixture.repository.commit(&[("app.zk", "/app\n  n = 4\n")]);
 
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     fixture.wait_for_commit(&reviewed);
     fixture.repository.git(&["branch", "--force", "main", &merged]);
     fixture.wait_for_commit(&merged);
@@ -227,7 +227,7 @@ fn new_commits_on_an_unfollowed_checked_out_branch_are_reported() {
     assert!(fixture.said(&["sync", "--quiet"]).contains(NOTE));
     assert_eq!(fixture.said(&["sync", "--quiet", "--branch", "gitops"]), "");
 
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     daemon.line_with(NOTE);
     for _ in 0..2 {
         let polled = state(&address)["observed"]["git"].clone();

@@ -238,7 +238,7 @@ fn commit_that_only_mounts_a_file_does_not_introduce_its_conflict() {
 fn daemon_holds_the_commit_until_it_is_corrected() {
     let mut fixture = Fixture::for_daemon();
     let first = commit(&fixture, &[]);
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
     fixture.wait_for_commit(&first);
 
     commit(&fixture, &[("a.zk", "/a\n  n = 1,000\n")]);

@@ -275,7 +275,7 @@ fn a_daemon_applies_a_changed_schema() {
         ])
     };
     let first = commit("/app\n  n = 1\n", "{}");
-    let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, _) = fixture.serve(&["--poll", "400ms"]);
     fixture.wait_for_commit(&first);
     commit("/app\n  n = 1\n", r#"{"required": ["m"]}"#);
     daemon.line_with("\"m\" is a required property");

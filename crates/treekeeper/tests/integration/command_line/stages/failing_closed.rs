@@ -237,7 +237,7 @@ fn sync_outside_stages_requires_a_flag_and_is_recorded() {
     }
     fixture.stop_daemon();
     fixture.configure_clusters("");
-    let _without_stages = fixture.serve(&["--poll", "1s", "--sync", "manual"]);
+    let _without_stages = fixture.serve(&["--poll", "400ms", "--sync", "manual"]);
     wait("the end of the stage", || {
         fixture.json("prod-1", "/treekeeper/promotion")["stage"].is_null()
     });

@@ -169,7 +169,7 @@ fn stage_scoped_token_cannot_act_on_other_stages() {
     fixture
         .treekeeper
         .file("token", fixture.token("dora --role admin --stage dev"));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--tokens", "tokens"]);
     let run = |command: &str| fixture.run(&format!("{command} --server http://{address} --token-file token"));
     wait("the daemon", || run("fleet --exit-code").status == 0);
     let shown = run(&format!("fleet --commit {commit}")).expect(0).stdout;

@@ -75,12 +75,12 @@ fn rollback_in_an_earlier_stage_does_not_send_a_stage_back() {
 
         // No cluster had the old commit, so it passes in dev only now.
         fixture.run(&format!("rollback {old} --cluster dev-1")).expect(0);
-        let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
+        let (mut daemon, _) = fixture.serve(&["--poll", "400ms"]);
         fixture.wait_for_verdict("dev-1", &old, "passed");
         daemon.messages_until_ended("-TERM");
         fixture.repository.git(&["commit", "--amend", "-m", "Reworded"]);
 
-        let _daemon = has_daemon.then(|| fixture.serve(&["--poll", "1s"]));
+        let _daemon = has_daemon.then(|| fixture.serve(&["--poll", "400ms"]));
         fixture.run("sync --allow-rewind --cluster prod-1");
         assert_eq!(fixture.version_of("prod-1"), released);
 

@@ -98,7 +98,7 @@ impl Missed {
                 "{said}"
             );
         }
-        let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+        let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
         for command in [format!("status --cluster {target}"), "fleet".to_owned()] {
             for place in [format!(" --server http://{address}"), String::new()] {
                 let command = format!("{command}{place}");
@@ -179,7 +179,7 @@ fn stored_stop_applies_when_other_records_are_unreadable() {
     ] {
         let missed = Missed::new(STAGES, "prod-2", "prod-1");
         hide(&missed.fixture.clusters["prod-1"].session, path);
-        let _daemon = has_daemon.then(|| missed.fixture.serve(&["--poll", "1s"]));
+        let _daemon = has_daemon.then(|| missed.fixture.serve(&["--poll", "400ms"]));
         if !has_daemon {
             missed.sync("", 5);
         }
@@ -204,7 +204,7 @@ fn corrupt_pauses_block_daemon_syncs_until_deleted_but_not_rollbacks() {
         fixture.run("rollback 1 --cluster dev-1").expect(0);
         fixture.run("unpin --cluster dev-1").expect(0);
         let third = fixture.push(3);
-        let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+        let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
         let status = format!("status --cluster dev-1 --server http://{address}");
         wait("the reason", || {
             fixture.run(&status).stdout.contains("stores a stop")
@@ -237,7 +237,7 @@ fn fleet_view_shows_the_progress_of_a_running_sync() {
     fixture
         .treekeeper
         .file("token", fixture.token("ada --role admin"));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms", "--tokens", "tokens"]);
     let remote = |command: &str| format!("{command} --server http://{address} --token-file token");
     wait("the stop", || {
         fixture.run(&remote("fleet --exit-code")).status == 5
@@ -273,7 +273,7 @@ fn daemon_finds_a_stop_stored_in_a_busy_cluster() {
     }
     fixture.configure_clusters(&more);
     fixture.push(2);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the hook", || home.join("began").exists());
     fixture.clusters.get_mut("b").unwrap().connect = "127.0.0.1:1".to_owned();
     fixture.configure_clusters(&more);
@@ -304,7 +304,7 @@ fn stop_remains_lifted_when_only_a_busy_cluster_stores_the_resume() {
     }
     fixture.configure_clusters(&slow_hook(&fixture));
     let due = fixture.push(2);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the hook", || fixture.treekeeper.home().join("began").exists());
     fixture.run("stop --all").expect(0);
     let stale = &fixture.clusters["stale"].session;

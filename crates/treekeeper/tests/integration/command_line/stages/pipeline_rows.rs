@@ -30,7 +30,7 @@ impl Pipeline {
         remote.connect = link.connect(&remote.connect);
         fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n");
         let tokens = ["ada --role admin", "bob --role operator"].map(|options| fixture.token(options));
-        let (daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+        let (daemon, address) = fixture.serve(&["--poll", "400ms", "--tokens", "tokens"]);
 
         let [first, second] = [1, 2].map(|workers| {
             let commit = fixture.push(workers);
@@ -234,7 +234,7 @@ fn commit_that_failed_in_a_later_stage_is_no_way_back() {
     .unwrap();
     let health = health.replace("[health]", "[clusters.prod-1.health]");
     fixture.treekeeper.configure(&format!("{text}{health}"));
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
 
     let [good, _, rejected] = [(1, "passed"), (0, "failed"), (2, "passed")].map(|(workers, verdict)| {
         let commit = fixture.push(workers);

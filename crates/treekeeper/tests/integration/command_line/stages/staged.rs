@@ -22,7 +22,7 @@ pub(crate) fn staged(clusters: &[&str], health: &str, stages: &str) -> Fixture {
         "[[notify]]\ncommand = ['sh', '-c', '(tr -d \"\\n\"; echo) >> {home}/events']\n\
          [health]\nrun = ['sh', '-c', {check:?}]\nevery = '200ms'\ntimeout = '30s'\n{health}\n{stages}"
     ));
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
     let first = fixture.commit_value("first");
     clusters
         .iter()
@@ -41,7 +41,7 @@ pub(crate) fn reconfigure(fixture: &mut Fixture, old: &str, new: &str) {
             .expect("a configuration")
             .replace(old, new),
     );
-    fixture.start_daemon(&["--poll", "1s"]);
+    fixture.start_daemon(&["--poll", "400ms"]);
 }
 
 pub(crate) fn live_value(fixture: &Fixture, cluster: &str) -> String {

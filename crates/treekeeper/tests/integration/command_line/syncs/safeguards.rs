@@ -152,7 +152,7 @@ fn daemon_without_a_safeguard_neither_deploys_nor_heals_until_it_is_dropped() {
     fixture.configure("");
     let token = fixture.token("ada --role admin");
     fixture.treekeeper.file("token", token);
-    fixture.start_daemon(&["--tokens", "tokens", "--drift", "heal", "--poll", "1s"]);
+    fixture.start_daemon(&["--tokens", "tokens", "--drift", "heal", "--poll", "400ms"]);
     let server = format!("--server http://{} --token-file token", fixture.address());
     let status = || fixture.run(&format!("status {server}")).stdout;
 
@@ -177,7 +177,7 @@ fn daemon_reports_a_lacking_safeguard_before_the_next_commit() {
     fixture.configure("");
     let token = fixture.token("ada --role admin");
     fixture.treekeeper.file("token", token);
-    fixture.start_daemon(&["--tokens", "tokens", "--poll", "1s"]);
+    fixture.start_daemon(&["--tokens", "tokens", "--poll", "400ms"]);
     let server = format!("--server http://{} --token-file token", fixture.address());
     let status = |options: &str| fixture.run(&format!("status {options} {server}")).stdout;
 
@@ -275,7 +275,7 @@ fn daemon_runs_the_commands_that_a_rollback_has_left() {
         );
         let mut fixture = guarded(&hook);
         let next = fixture.push(2);
-        fixture.start_daemon(&["--poll", "1s"]);
+        fixture.start_daemon(&["--poll", "400ms"]);
         fixture.wait_for_commit(&next);
         let runs = || text_of(&fixture.treekeeper.home().join("ran")).lines().count();
         wait("the second run", || runs() == 2);

@@ -109,7 +109,7 @@ fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
         ),
     );
     hook("echo no such cache >&2; exit 1");
-    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "400ms"];
     let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
     fixture.commit("second", &[("a.zk", "/app\n  n = 2\n")]);

@@ -410,7 +410,7 @@ fn notification_lists_the_commits_once_after_a_long_cause() {
         fixture.push_files(&[BAD, ("other.zk", &znodes)]);
     }
 
-    let _daemon = fixture.serve(&["--poll", "1s"]);
+    let _daemon = fixture.serve(&["--poll", "400ms"]);
     wait("both notifications", || {
         text_of(&events).matches("\"event\"").count() == 2
     });

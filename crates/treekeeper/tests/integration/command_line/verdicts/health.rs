@@ -34,7 +34,7 @@ fn a_daemon_rolls_back_once_notifies_and_deploys_the_next_commit() {
     let log = fixture.treekeeper.home().join("events");
     let notify = format!("[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n", log.display());
     configure(&fixture, &(fixture.health("400ms", "rollback") + &notify));
-    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "400ms"]);
     let bad = fixture.push(0);
     daemon.line_with("refused[TK1025]");
     assert_eq!(fixture.version_of("one"), good);
@@ -261,7 +261,7 @@ fn pending_verdict_stops_waiting_for_hosts_once_they_converge() {
 #[test]
 fn automatic_rollback_lifts_the_stop_from_a_failed_host_deploy() {
     let (fixture, good, _agent) = with_agent("on_failure = 'rollback'");
-    let _daemon = fixture.serve(&["--poll", "1s"]);
+    let _daemon = fixture.serve(&["--poll", "400ms"]);
     let bad = fixture.push(0);
     wait("the rollback", || {
         fixture.verdict("one", &bad)["rolled_back_to"] == good
@@ -478,7 +478,7 @@ fn checks_from_a_slow_clock_add_no_healthy_time() {
     let fixture = single("2h", "report");
     configure(&fixture, &fixture.health("2h", "report").replace("200ms", "1h"));
     let commit = fixture.push(1);
-    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     wait("the first check", || {
         fixture.verdict("one", &commit)["watch"]["is_counting"] == true
     });

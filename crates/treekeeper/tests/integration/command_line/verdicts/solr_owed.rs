@@ -101,7 +101,7 @@ fn daemon_retries_an_owed_reload_and_rolls_back_on_failure() {
         "[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n",
         log.display()
     ));
-    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "400ms"];
     let mut daemon = Foreground::start_with_messages(&shop.fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
     shop.node().outage = Some(503);

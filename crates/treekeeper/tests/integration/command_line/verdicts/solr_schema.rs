@@ -401,7 +401,7 @@ fn searches_that_fail_after_an_outage_are_announced_and_stay_in_the_headline() {
     ));
     shop.node().outage = Some(503);
     commit_schema(&shop, "Int", "<x responds='400'/>");
-    let _daemon = shop.fixture.serve(&["--poll", "1s"]);
+    let _daemon = shop.fixture.serve(&["--poll", "400ms"]);
     wait("the owed reload", || {
         text_of(&events).contains("after-sync-failed")
     });

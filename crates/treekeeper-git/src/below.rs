@@ -1,7 +1,7 @@
 //! Lists and reads files anywhere below the directory of the tree files, for mounts.
 //!
 //! The same rules apply to a commit and to a directory of the file system: links are never followed, and sizes are
-//! known before any file is read. `treekeeper-core` decides which files are needed.
+//! known before any file is read. The caller decides which files are needed.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Reads the tree files of one commit from the object store.
 //!
 //! No work tree is used and no symlink is followed: an entry's mode is checked before any byte is read, and every blob
-//! is read once and its id checked. `treekeeper-core` interprets the files.
+//! is read once and its id checked. The caller interprets the files.
 
 use std::collections::BTreeSet;
 use std::time::Instant;

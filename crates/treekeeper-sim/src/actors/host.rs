@@ -1,4 +1,4 @@
-//! A machine that runs treekeeper's own agent, `core::exchange::agent`: commands fail, sessions expire in the middle of a
+//! A machine that runs treekeeper's own agent, `convergence/agent`: commands fail, sessions expire in the middle of a
 //! deploy, the agent is killed, and the machine reboots.
 
 use std::cell::{Cell, RefCell};

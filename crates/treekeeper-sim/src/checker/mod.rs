@@ -1,7 +1,7 @@
 //! The independent checker: tests every transaction against I1 to I14 of docs/internals/reliability.md.
 //!
 //! It knows what a commit means from the model that the commit was printed from, and decodes node data
-//! itself. It must never use the code that it checks: nothing here names `treekeeper_core`.
+//! itself. It must never use the code that it checks: nothing here names the planner, the gates or the parser.
 
 mod daemon;
 mod data;

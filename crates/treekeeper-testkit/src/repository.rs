@@ -7,8 +7,11 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
+
+use crate::launcher::program;
 
 /// A repository with a work tree, and a home directory beside it.
 pub struct Repository {
@@ -153,12 +156,15 @@ impl Repository {
 
     fn command(&self) -> Command {
         // By its full path, so that nothing is forked: that would copy the page tables of a large benchmark.
-        let mut command = Command::new("/usr/bin/env");
-        command.arg("git").current_dir(self.path()).env_clear();
+        static GIT: LazyLock<PathBuf> = LazyLock::new(|| program("git", "git"));
+        let mut command = Command::new(&*GIT);
+        command.current_dir(self.path()).env_clear();
         command
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", self.home());
         command.env("GIT_CONFIG_NOSYSTEM", "1").env("LC_ALL", "C");
+        // Otherwise each commit starts another git, which finds nothing to do.
+        command.env("GIT_CONFIG_PARAMETERS", "'maintenance.auto=false'");
         for who in ["AUTHOR", "COMMITTER"] {
             command
                 .env(format!("GIT_{who}_NAME"), "Ada")

@@ -21,10 +21,11 @@ fn every_test_file_is_referenced_by_a_test_target() {
             .filter(|file| is_rust(file))
             .map(|file| read(file))
             .collect();
+        let code = texts.concat();
         for file in files.iter().filter(|file| file.parent() != Some(&tests)) {
             // Cargo takes tests/NAME/main.rs for a test binary.
             let is_target = file.ends_with("main.rs") && file.parent().and_then(Path::parent) == Some(&tests);
-            if !is_target && !is_reached(file, &texts) {
+            if !is_target && !is_reached(file, &code) {
                 faults.push(format!("{}: no test names it", show(file)));
             }
         }
@@ -33,7 +34,7 @@ fn every_test_file_is_referenced_by_a_test_target() {
 }
 
 /// A module is reached by `mod`, data by its own name or by the name of its directory.
-fn is_reached(file: &Path, texts: &[String]) -> bool {
+fn is_reached(file: &Path, code: &str) -> bool {
     let name = |path: &Path| {
         path.file_name()
             .unwrap_or_default()
@@ -41,7 +42,7 @@ fn is_reached(file: &Path, texts: &[String]) -> bool {
             .into_owned()
     };
     let directory = file.parent().map(name).unwrap_or_default();
-    let any = |needle: String| texts.iter().any(|text| text.contains(&needle));
+    let any = |needle: String| memchr::memmem::find(code.as_bytes(), needle.as_bytes()).is_some();
     if is_rust(file) {
         let stem = file
             .file_stem()
@@ -57,8 +58,8 @@ fn is_reached(file: &Path, texts: &[String]) -> bool {
 
 #[test]
 fn unreferenced_test_file_is_detected() {
-    let texts = ["mod known;\nmod module;\ninclude_str!(\"data/a.zk\");\nlist(\"cases/\");".to_owned()];
-    let reached = |path: &str| is_reached(Path::new(path), &texts);
+    let code = "mod known;\nmod module;\ninclude_str!(\"data/a.zk\");\nlist(\"cases/\");";
+    let reached = |path: &str| is_reached(Path::new(path), code);
     assert!(
         reached("x/known.rs")
             && reached("x/module/mod.rs")

@@ -175,7 +175,7 @@ fn session_lost_during_the_last_reads_is_not_called_a_refusal() {
     // The last two frames are the transaction and the end of the session.
     let transaction = proxy.counted() - 2;
 
-    for frame in transaction - 3..transaction {
+    side_by_side(transaction - 3..transaction, |frame| {
         let (fixture, [before, _]) = fixture_with(Some(SHORT));
         let (proxy, running) = through(&fixture, BTreeMap::from([(frame, Fate::BeforeAndDark)]));
         proxy.wait_dark();
@@ -187,5 +187,5 @@ fn session_lost_during_the_last_reads_is_not_called_a_refusal() {
             "{frame}: {said}"
         );
         expect_before(&fixture, &before);
-    }
+    });
 }

@@ -5,6 +5,7 @@
 mod acls;
 mod agents;
 mod authoring;
+mod each_command;
 mod incidents;
 mod other_writers;
 mod plans;

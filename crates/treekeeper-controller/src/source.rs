@@ -7,13 +7,12 @@ use std::time::Duration;
 use treekeeper_convergence::agent::first;
 use treekeeper_model::{Failure, Revision, whole_seconds};
 use treekeeper_promotion::Branch;
-use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
 use treekeeper_reconciler::Schedule;
+use treekeeper_sync::operation::{FETCH_OVERDUE, Timestamp};
 
 use super::promoter::Promoter;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
-
 
 /// One branch of one repository.
 pub struct Source {

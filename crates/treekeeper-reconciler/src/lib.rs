@@ -468,7 +468,7 @@ impl Reconciler {
     /// Returns a randomized delay that doubles with each unsuccessful poll.
     fn retry_pause(&mut self) -> Duration {
         let longest = doubled(self.schedule.pace, self.failed_polls).min(RETRY_MAX);
-self.jitter.part_of(longest)
+        self.jitter.part_of(longest)
     }
 }
 

@@ -67,7 +67,8 @@ fn a_standby_reports_that_the_leader_cannot_fetch() {
     fixture.configure_clusters("git.retries = 0");
     let commit = fixture.push(1);
     let link = fixture.treekeeper.home().join("link");
-    let (_leader, leader) = fixture.serve(&["--poll", "400ms", "--url", &format!("file://{}", link.display())]);
+    let (_leader, leader) =
+        fixture.serve(&["--poll", "400ms", "--url", &format!("file://{}", link.display())]);
     wait("the election", || !state(&leader)["leader"].is_null());
     let (_standby, standby) = fixture.serve(&["--poll", "400ms"]);
 

@@ -315,13 +315,16 @@ fn line_over_the_length_limit_is_rejected() {
 #[test]
 fn code_in_a_value_is_never_run() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
-    let written = fixture.treekeeper.home().join("touched");
+    // The carets show the length of the path, so it must not depend on TMPDIR.
+    let home = tempfile::TempDir::with_prefix_in("treekeeper-home-", "/tmp").unwrap();
+    let written = home.path().join("touched");
     let code = format!(
         "/a\n  n = __import__('os').system('touch {}')\n",
         written.display()
     );
     fixture.commit("bad", &[("a.zk", &code)]);
-    assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
+    let said = fixture.refusal(&["sync"], 1);
+    assert_snapshot!(said.replace(home.path().to_str().unwrap(), "HOME"), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK0203]: function calls are not supported

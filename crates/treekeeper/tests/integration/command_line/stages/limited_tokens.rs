@@ -74,7 +74,8 @@ impl Fleet {
         let home = self.fixture.treekeeper.home();
         let text = std::fs::read_to_string(home.join(".config/treekeeper/treekeeper.toml")).unwrap();
         self.fixture.configure(&text.replace(old, new));
-        self.fixture.start_daemon(&["--poll", "400ms", "--tokens", "tokens"]);
+        self.fixture
+            .start_daemon(&["--poll", "400ms", "--tokens", "tokens"]);
     }
 
     /// Restarts the daemon with a cluster behind a proxy that lets no client through.

@@ -1,4 +1,4 @@
-//! Reads and writes the files of this machine.
+//! Reads the files of a working copy.
 
 pub(crate) mod first_mounts;
 pub mod source_file;

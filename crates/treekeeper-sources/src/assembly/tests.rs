@@ -99,33 +99,64 @@ fn commits() -> impl Strategy<Value = Vec<Vec<(usize, usize, String)>>> {
     )
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
-
-    #[test]
-    fn incremental_evaluation_equals_full_evaluation(
-        commits in commits(),
-        limited in prop::option::weighted(0.3, rules()),
-        overlay in prop::sample::select(vec![Overlay::Merge, Overlay::Replace]),
-    ) {
-        let rules = Rules { overlay, layers: Layers::of_path("base:prod"), ..limited.unwrap_or_default() };
-        let (mut known, mut valid) = (Assembly::new(&ExpandedMounts::default()), <[[String; 3]; NAMES.len()]>::default());
-        for edits in commits {
-            let mut edited = valid.clone();
-            for (file, third, text) in edits {
-                edited[file][third] = text;
-            }
-            let [old, new] = [&valid, &edited].map(|all| files(&all.each_ref().map(|thirds| thirds.concat())));
-            let revised = revise(&known, &old, &new, &rules);
-            let first = revise(&Assembly::new(&ExpandedMounts::default()), &[], &new, &rules);
-            let means = |assembly: &Option<Assembly>| assembly.as_ref().map(|it| meaning(it.desired()));
-            prop_assert_eq!(means(&revised), means(&first));
-            if let Some(next) = revised {
-                prop_assert_eq!(Some(meaning(next.desired())), evaluate(new, &rules).ok().as_ref().map(meaning));
-                (known, valid) = (next, edited);
-            }
+/// Checks that the incremental evaluation of each commit equals the full one.
+fn check_each_commit(
+    commits: Vec<Vec<(usize, usize, String)>>,
+    limited: Option<Rules>,
+    overlay: Overlay,
+) -> Result<(), TestCaseError> {
+    let rules = Rules {
+        overlay,
+        layers: Layers::of_path("base:prod"),
+        ..limited.unwrap_or_default()
+    };
+    let (mut known, mut valid) = (
+        Assembly::new(&ExpandedMounts::default()),
+        <[[String; 3]; NAMES.len()]>::default(),
+    );
+    for edits in commits {
+        let mut edited = valid.clone();
+        for (file, third, text) in edits {
+            edited[file][third] = text;
+        }
+        let [old, new] = [&valid, &edited].map(|all| files(&all.each_ref().map(|thirds| thirds.concat())));
+        let revised = revise(&known, &old, &new, &rules);
+        let first = revise(&Assembly::new(&ExpandedMounts::default()), &[], &new, &rules);
+        let means = |assembly: &Option<Assembly>| assembly.as_ref().map(|it| meaning(it.desired()));
+        prop_assert_eq!(means(&revised), means(&first));
+        if let Some(next) = revised {
+            prop_assert_eq!(
+                Some(meaning(next.desired())),
+                evaluate(new, &rules).ok().as_ref().map(meaning)
+            );
+            (known, valid) = (next, edited);
         }
     }
+    Ok(())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(500))]
+
+    #[test]
+    fn incremental_evaluation_equals_full_evaluation_when_overlays_merge(
+        commits in commits(),
+        limited in prop::option::weighted(0.3, rules()),
+    ) {
+        check_each_commit(commits, limited, Overlay::Merge)?;
+    }
+
+    #[test]
+    fn incremental_evaluation_equals_full_evaluation_when_overlays_replace(
+        commits in commits(),
+        limited in prop::option::weighted(0.3, rules()),
+    ) {
+        check_each_commit(commits, limited, Overlay::Replace)?;
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
     fn assembly_of_a_single_file_equals_full_evaluation(text in texts(), rules in rules()) {

@@ -152,17 +152,15 @@ fn commands_ask_for_a_znode_alone_at_most_once() {
         ("import a.zk --at /copy", 0),
     ] {
         // A busy machine looks like a slow link, over which sizes always come first.
-        let mut counts = Vec::new();
-        let is_thrifty = (0..5).any(|_| {
+        wait(&format!("a thrifty `{command}`"), || {
             let proxy = Proxy::start(fixture.connect());
             let connect = proxy.connect(fixture.connect());
             let output = fixture.run(&format!("{command} --zookeeper {connect}"));
             assert!(matches!(output.status, 0 | 2), "{output:?}");
             let count = proxy.frames(EXISTS) + proxy.frames(GET_ACL);
-            counts.push(count);
+            println!("{command}: {count}");
             (count + ZNODES / 2) / ZNODES == per_znode
         });
-        assert!(is_thrifty, "{command}: {counts:?}");
     }
 }
 

@@ -19,6 +19,16 @@ pub fn decode_verbatim(data: &[u8]) -> NodeData {
     decode_as(data, Form::Verbatim)
 }
 
+/// Like [`decode_verbatim`]; `None` if the data repeat a key, of which properties keep only the last value.
+pub(super) fn decode_unrepeated(data: &[u8]) -> Option<NodeData> {
+    let Some(entries) = entries_as(data, Form::Verbatim) else {
+        return Some(NodeData::Raw(data.into()));
+    };
+    let count = entries.len();
+    let properties = Properties::from_entries(entries);
+    (properties.len() == count).then_some(NodeData::Properties(properties))
+}
+
 /// Parses one JSON text as Python 2's `json.loads` does.
 pub fn json_value(text: &[u8]) -> Option<Value> {
     json_value_as(text, Form::Canonical)
@@ -37,23 +47,29 @@ enum Form {
 }
 
 fn decode_as(data: &[u8], form: Form) -> NodeData {
+    match entries_as(data, form) {
+        Some(entries) => NodeData::Properties(Properties::from_entries(entries)),
+        None => NodeData::Raw(data.into()),
+    }
+}
+
+/// Returns the entries of data that are empty or a JSON object, in their order and with any repeated key.
+fn entries_as(data: &[u8], form: Form) -> Option<Vec<(Text, Value)>> {
     let stripped = strip(data);
     if stripped.is_empty() {
-        return NodeData::Properties(Properties::default());
+        return Some(Vec::new());
     }
-    if stripped.starts_with(b"{") && stripped.ends_with(b"}") {
-        let mut reader = Reader {
-            text: stripped,
-            at: 0,
-            form,
-        };
-        if let Some(entries) = reader.object(1)
-            && reader.at == stripped.len()
-        {
-            return NodeData::Properties(Properties::from_entries(entries));
-        }
+    if !stripped.starts_with(b"{") || !stripped.ends_with(b"}") {
+        return None;
     }
-    NodeData::Raw(data.into())
+
+    let mut reader = Reader {
+        text: stripped,
+        at: 0,
+        form,
+    };
+    let entries = reader.object(1)?;
+    (reader.at == stripped.len()).then_some(entries)
 }
 
 fn json_value_as(text: &[u8], form: Form) -> Option<Value> {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::decode::decode_verbatim;
+use super::decode::{decode_unrepeated, decode_verbatim};
 use super::{decode, encode, write_json};
 use crate::{NodeData, Properties, SharedBytes, Text, Value};
 
@@ -28,7 +28,7 @@ enum Numbers {
 /// Returns whether data keep their meaning when they are decoded as properties and encoded again.
 pub fn survives_as_properties(data: &[u8], order: KeyOrder) -> bool {
     match order {
-        KeyOrder::Counts => decode_verbatim(data) == decode(data),
+        KeyOrder::Counts => decode_unrepeated(data) == Some(decode(data)),
         KeyOrder::Ignored => decode_exact(data) == decode(data),
     }
 }
@@ -225,6 +225,7 @@ mod tests {
             ("{'o':{'b':1,'a':2}}", false, true),
             ("{'l':[[{'b':1,'a':2}]]}", false, true),
             ("{'o':{'a':1,'a':2}}", false, true),
+            ("{'a':1,'a':2}", false, true),
         ] {
             let survives = |order| survives_as_properties(&json(text), order);
             assert_eq!(survives(KeyOrder::Counts), with_order, "{text}");

@@ -29,7 +29,7 @@ pub struct Loss {
     pub znodes_of: usize,
     /// Properties that the plan removes from znodes that stay.
     pub properties: usize,
-    /// All live properties of the znodes that stay; counted only where more than [`ROOT_LOSSES_FREE`] are removed.
+    /// All live properties of the znodes that stay; counted only where more than `ROOT_LOSSES_FREE` are removed.
     pub properties_of: usize,
     /// Whether `root` is the znode of a `leaves` directory, and the znodes are those of its removed files.
     pub is_of_removed_files: bool,
@@ -42,7 +42,7 @@ pub struct DeleteBudget {
     #[default(100)]
     pub znodes_max: usize,
     /// The maximum percentage of one top-level znode's znodes, and of its properties; applies above
-    /// [`ROOT_LOSSES_FREE`].
+    /// `ROOT_LOSSES_FREE`.
     #[default(30)]
     pub percent_max: usize,
 }

@@ -90,7 +90,7 @@ impl HealScope {
 }
 
 impl Heals {
-    /// Returns the heals that the previous leader stored in [`HEALS_PATH`].
+    /// Returns the heals that the previous leader stored in `HEALS_PATH`.
     ///
     /// They age by the server's clock, which shows `server_time` at `now`, so a leader with a fast clock forgets none.
     pub fn inherited(stored: &StoredHeals, now: Moment, server_time: Timestamp) -> Heals {
@@ -115,7 +115,7 @@ impl Heals {
         }
     }
 
-    /// Returns the data for [`HEALS_PATH`]. At `now`, our clock shows `clock` and the server's `server_time`.
+    /// Returns the data for `HEALS_PATH`. At `now`, our clock shows `clock` and the server's `server_time`.
     pub fn to_bytes(&self, now: Moment, clock: Timestamp, server_time: Timestamp) -> Vec<u8> {
         let mut bytes = 0;
         let healed = self

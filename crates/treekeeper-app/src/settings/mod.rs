@@ -527,7 +527,7 @@ impl Settings {
     /// Returns the syncer for `actor` over `connection`; `lock_wait` overrides the configured one.
     ///
     /// # Errors
-    /// See [`Settings::sync_policy`].
+    /// See `Settings::sync_policy`.
     pub fn syncer(
         &self,
         connection: SessionOptions,

@@ -1,6 +1,6 @@
 //! Admission: the one decision on which commit a sync targets, which gates it meets, and which writes precede it.
 //!
-//! [`decide`] reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
+//! `decide` reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
 //! that need the commit's files or the lock are in `gate`, and the operation checks the gates of this module with them.
 
 mod recorded;

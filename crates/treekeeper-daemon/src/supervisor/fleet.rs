@@ -53,7 +53,7 @@ pub struct Fleet {
     pub promoter: Arc<Promoter>,
     /// The fetches of the sources.
     pub git: GitMetrics,
-    /// The fleet of which this is a part; see [`Fleet::limited`].
+    /// The fleet of which this is a part; see `Fleet::limited`.
     pub whole: Option<Arc<Fleet>>,
 }
 

@@ -366,7 +366,7 @@ impl Pauses {
         self.lasting(now).filter_map(healing).max()
     }
 
-    /// Returns [`Pauses::heal_paused_paths`], and the root if all self-healing is paused.
+    /// Returns `Pauses::heal_paused_paths`, and the root if all self-healing is paused.
     pub fn unhealed_subtrees(&self, now: Timestamp) -> Vec<ZnodePath> {
         let all = self.healing_until(now).map(|_| ZnodePath::root());
         self.heal_paused_paths(now).into_iter().chain(all).collect()

@@ -84,7 +84,7 @@ pub(crate) fn evaluate_within(expression: &str, steps_left: &mut usize) -> Resul
 /// Returns the stored value of a property called `key`, and takes its steps from `steps_left`.
 ///
 /// # Errors
-/// As [`evaluate_within`], and values that JSON cannot hold.
+/// As `evaluate_within`, and values that JSON cannot hold.
 pub fn evaluate_property(
     expression: &str,
     key: &str,

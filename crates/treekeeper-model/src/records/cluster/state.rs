@@ -135,7 +135,7 @@ pub struct PastOutcome {
 /// Treekeeper's own node, `/treekeeper/state`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterState {
-    /// [`STATE_SCHEMA`].
+    /// `STATE_SCHEMA`.
     pub schema: u32,
     /// The repository's identity: its root commit.
     pub repository: Option<Revision>,

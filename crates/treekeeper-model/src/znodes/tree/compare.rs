@@ -90,7 +90,7 @@ impl<T> Tree<T> {
     }
 
     /// Returns the digest of everything below the root. `hash` is called only for the nodes that have none yet, and only
-    /// once each child that is no leaf has its [`Tree::digest_below`].
+    /// once each child that is no leaf has its `Tree::digest_below`.
     ///
     /// Copies share the digests, so `hash` must give the same result for all trees that share a subtree.
     pub fn digest(&self, hash: impl Fn(NodeId) -> [u8; 32]) -> Option<&[u8; 32]> {

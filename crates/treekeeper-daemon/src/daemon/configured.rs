@@ -126,7 +126,7 @@ fn disclosure(clusters: &[(Settings, NotifierSettings)], tokens: &Tokens) -> Dis
 
 type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), (Arc<Source>, Repository)>;
 
-/// Returns a source for each branch, which schedules at the shortest interval of its clusters.
+/// Returns a source for each branch, which polls at the shortest interval of its clusters.
 fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<Sources<'a>, Problem> {
     if !fleet.has_sections {
         return Ok(Sources::new());

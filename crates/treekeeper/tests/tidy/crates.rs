@@ -22,7 +22,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "treekeeper-secrets",
         ],
     ),
-    // What a test sees must not depend on what it tests.
+    // The test tools must be independent of the code under test.
     ("treekeeper-testkit", &["memkeeper", "treekeeper-wire"]),
     (
         "treekeeper-torture",

@@ -155,7 +155,10 @@ pub(crate) fn blockers(
             blockers.extend(other_meaning(reading, target));
         }
         blockers.extend(other_lock(reading, policy));
-        blockers.extend(other_hosts(reading));
+        // The reading has the recorded hosts' znode, which a rollback can use whatever the configuration says.
+        if policy.intent != Intent::Rollback {
+            blockers.extend(other_hosts(reading));
+        }
         if let Some(pin) = &state.pinned
             && pin.commit != target.revision
             && policy.intent != Intent::Rollback

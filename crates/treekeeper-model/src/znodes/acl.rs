@@ -445,6 +445,16 @@ impl Acl {
         Acl::of_grants(self.grants().filter(|(_, granted)| granted & permissions != 0))
     }
 
+    /// Returns the entries that do not apply to every client.
+    pub fn without_anyone(&self) -> Acl {
+        Acl(self
+            .0
+            .iter()
+            .filter(|entry| !entry.is_for_anyone())
+            .cloned()
+            .collect())
+    }
+
     /// Returns whether the ACL contains the hash of a digest.
     pub fn has_hashes(&self) -> bool {
         self.0

@@ -62,7 +62,7 @@ impl AclCheck<'_> {
 
             let source = self.source(path, &without_rules, &returned, &verdict.acls);
             let is_parent = parents.contains(path);
-            let acl = match source {
+            let mut acl = match source {
                 Source::Remembered(acl) => {
                     returned.insert(path.clone());
                     self.returning(path, acl, is_parent, verdict)
@@ -82,13 +82,14 @@ impl AclCheck<'_> {
                     adapted.or_else(|| is_pinned.then(|| Arc::clone(&without_rules)))
                 }
             };
+            let chosen = acl.as_ref().unwrap_or(&without_rules);
+            if let Some(exposure) = self.exposure(path, chosen) {
+                acl = self.substitute(path, &chosen.without_anyone(), exposure, verdict);
+            }
             if verdict.skipped.contains(path) {
                 continue;
             }
 
-            verdict
-                .faults
-                .extend(self.exposure(path, acl.as_ref().unwrap_or(&without_rules)));
             // An incomplete ACL remains only in a plan that cannot be applied.
             if let Some(acl) = acl.filter(|acl| acl.is_complete()) {
                 verdict.acls.created.insert(path.clone(), acl);
@@ -225,7 +226,9 @@ impl AclCheck<'_> {
     ) -> Option<Arc<Acl>> {
         verdict.applies_rule = true;
         let target = self.target(path)?;
-        verdict.faults.extend(Self::widening(target, without_rules));
+        if !self.creation.was_deployed {
+            verdict.faults.extend(Self::widening(target, without_rules));
+        }
 
         let fault = match rule.undefined() {
             Some(principal) => Some(AclFault::UnknownPrincipal(principal.to_owned())),

@@ -57,6 +57,8 @@ pub struct Creation<'a> {
     pub ours: &'a [Identity],
     /// Whether this is a rollback or a restore, which an incomplete ACL must not refuse.
     pub is_recovery: bool,
+    /// Whether this is a rollback to a commit that was deployed, whose rules a sync has accepted.
+    pub was_deployed: bool,
     /// Whether the plan is only shown, maybe to a client that is no syncer.
     pub is_preview: bool,
 }
@@ -75,6 +77,10 @@ pub struct AclVerdict {
     pub skipped: BTreeSet<ZnodePath>,
     /// The new znodes of a preview whose remembered ACLs this client may not read.
     pub unread: Vec<ZnodePath>,
+    /// The znodes whose ACLs a recovery leaves as they are, since it may not change them.
+    pub unchanged: Vec<ZnodePath>,
+    /// The znodes that a recovery must not write, because their ACLs would expose decrypted data.
+    pub exposing: BTreeSet<ZnodePath>,
 }
 
 impl AclVerdict {
@@ -96,6 +102,18 @@ impl AclVerdict {
                  identity to \
                  put in their place; create the znode by hand with its ACL",
                 named(&Vec::from_iter(self.skipped.iter().cloned()))
+            ));
+        }
+        if !self.unchanged.is_empty() {
+            warnings.push(format!(
+                "the ACL of {} differs from its rule and is not changed",
+                named(&self.unchanged)
+            ));
+        }
+        if !self.exposing.is_empty() {
+            warnings.push(format!(
+                "skipping {}: the ACL would expose decrypted data; restrict it, then repair the drift",
+                named(&Vec::from_iter(self.exposing.iter().cloned()))
             ));
         }
         if !self.unread.is_empty() {
@@ -133,7 +151,6 @@ impl AclCheck<'_> {
     /// Returns the plan's ACL changes, and the reasons to refuse it.
     pub fn judge(&self) -> AclVerdict {
         let mut verdict = AclVerdict::default();
-        let AclVerdict { acls, faults, .. } = &mut verdict;
         let (creates, sets, deletes) = self.plan.parts();
         let paths =
             |changes: &'_ [Change]| changes.iter().map(Change::path).cloned().collect::<BTreeSet<_>>();
@@ -157,35 +174,86 @@ impl AclCheck<'_> {
                 interim: None,
             };
             if !self.selects(&change, is_written) {
-                acls.reported.push(change);
+                verdict.acls.reported.push(change);
                 continue;
             }
-            if let Some(principal) = target.acl.undefined() {
-                if !self.creation.is_recovery {
-                    faults.push(AclFault::UnknownPrincipal(principal.to_owned()));
-                }
-                acls.reported.push(change);
+
+            let faults = self.faults_of_change(target, &change, is_written, &parents);
+            let is_rollback = self.creation.is_recovery && self.desired.is_some();
+            if is_rollback && (!faults.is_empty() || !target.acl.is_complete()) {
+                verdict.unchanged.push(target.path.clone());
+                verdict.acls.reported.push(change);
                 continue;
             }
-            // An ACL must not lock us out, or grant anonymous clients more outside the ACL scope.
-            faults.extend(
-                self.lockout(target, &parents)
-                    .or_else(|| Self::widening(target, &old.acl)),
-            );
-            faults.extend(self.refusal_of_change(&change, is_written));
+            verdict.faults.extend(faults);
+            if target.acl.undefined().is_some() {
+                verdict.acls.reported.push(change);
+                continue;
+            }
+
             // While the data are written, others have only the access that both ACLs grant.
             change.interim = is_written.then(|| self.interim(old, &target.acl));
-            acls.changes.push(change);
+            verdict.acls.changes.push(change);
         }
 
         self.judge_creates(&parents, &mut verdict);
-
-        // Decrypted data must not be world-readable, or be written under an ACL that is wider than its rule.
-        let AclVerdict { acls, faults, .. } = &mut verdict;
-        faults.extend(self.exposures(acls));
-        faults.extend(written.iter().filter_map(|path| self.excess(path, acls)));
-        faults.extend(sets.iter().filter_map(|change| self.exposed_secret(change, acls)));
+        self.judge_secrets(&written, &mut verdict);
         verdict
+    }
+
+    /// Returns the reasons not to give an existing znode the ACL of its rule.
+    fn faults_of_change(
+        &self,
+        target: &Target,
+        change: &AclChange,
+        is_written: bool,
+        parents: &BTreeSet<ZnodePath>,
+    ) -> Vec<AclFault> {
+        if let Some(principal) = target.acl.undefined() {
+            return vec![AclFault::UnknownPrincipal(principal.to_owned())];
+        }
+
+        // An ACL must not lock us out, or grant anonymous clients more outside the ACL scope.
+        let of_rule = self
+            .lockout(target, parents)
+            .or_else(|| Self::widening(target, &change.old.acl));
+        of_rule
+            .into_iter()
+            .chain(self.refusal_of_change(change, is_written))
+            .collect()
+    }
+
+    /// Checks that decrypted data are not world-readable, and not written under an ACL that is wider than its rule.
+    fn judge_secrets(&self, written: &BTreeSet<ZnodePath>, verdict: &mut AclVerdict) {
+        let AclVerdict {
+            acls,
+            faults,
+            exposing,
+            ..
+        } = verdict;
+
+        if self.creation.is_recovery {
+            let exposes = |path: &&ZnodePath| {
+                self.exposure_at(path, acls).is_some() || self.excess(path, acls).is_some()
+            };
+            exposing.extend(written.iter().filter(exposes).cloned());
+
+            // No rule may open a znode that keeps its decrypted data.
+            acls.changes
+                .retain(|change| self.exposure(&change.path, &change.new).is_none());
+            return;
+        }
+
+        let encrypted = self.desired.into_iter().flat_map(|it| it.encrypted.keys());
+        faults.extend(encrypted.filter_map(|path| self.exposure_at(path, acls)));
+        faults.extend(written.iter().filter_map(|path| self.excess(path, acls)));
+        faults.extend(
+            self.plan
+                .parts()
+                .1
+                .iter()
+                .filter_map(|change| self.exposed_secret(change, acls)),
+        );
     }
 
     /// Returns the refusal to write decrypted data to a znode that another client could replace, and that cannot get a
@@ -236,12 +304,17 @@ impl AclCheck<'_> {
         let defined = self
             .desired
             .and_then(|it| Some(it.tree.children(it.tree.find(path)?)));
-        let needed = match defined {
+        let mut needed = match defined {
             _ if parents.contains(path) || path.is_reserved() => ALL,
             Some(children) if !children.is_empty() => READ | WRITE | CREATE | DELETE | ADMIN,
             Some(_) => READ | WRITE | ADMIN,
             None => READ | ADMIN,
         };
+        // Only `enforce` changes an ACL later.
+        if matches!(self.selection, AclSelection::Nothing) {
+            needed &= !ADMIN;
+        }
+
         let lacking = needed & !target.acl.granted_to(self.session);
         (lacking != 0).then(|| AclFault::LocksOut(path.clone(), lacking))
     }
@@ -324,7 +397,7 @@ impl AclCheck<'_> {
         let is_public = |acl: &Acl| acl.anonymous_permissions() & READ != 0;
         let stays_public = is_public(&live.acl) && !is_public(rule) && acls.change_at(path).is_none();
         // Decrypted data have a refusal and an exemption of their own.
-        if !stays_public || self.creation.is_recovery || desired.encrypted.contains_key(path) {
+        if !stays_public || desired.encrypted.contains_key(path) {
             return None;
         }
 
@@ -338,21 +411,17 @@ impl AclCheck<'_> {
         is_secret.then(|| AclFault::ExposesSecret(path.clone()))
     }
 
-    /// Returns the refusals for existing znodes, by their rules and by the ACLs that they keep.
-    fn exposures(&self, acls: &AclPlan) -> Vec<AclFault> {
-        let exposure = |path: &ZnodePath| {
-            let FoundAcl::Present(live) = self.others.get(path)? else {
-                return None;
-            };
-            let kept = acls.change_at(path).is_none().then_some(&live.acl);
-            let mut all = self
-                .target(path)
-                .map(|target| &target.acl)
-                .into_iter()
-                .chain(kept);
-            all.find_map(|acl| self.exposure(path, acl))
+    /// Returns the refusal for an existing znode, by its rule and by the ACL that it keeps.
+    fn exposure_at(&self, path: &ZnodePath, acls: &AclPlan) -> Option<AclFault> {
+        let FoundAcl::Present(live) = self.others.get(path)? else {
+            return None;
         };
-        let encrypted = self.desired.into_iter().flat_map(|it| it.encrypted.keys());
-        encrypted.filter_map(exposure).collect()
+        let kept = acls.change_at(path).is_none().then_some(&live.acl);
+        let mut all = self
+            .target(path)
+            .map(|target| &target.acl)
+            .into_iter()
+            .chain(kept);
+        all.find_map(|acl| self.exposure(path, acl))
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::acl::{Acl, Identity, READ, letters};
+use treekeeper_model::acl::{Acl, Identity, READ, WRITE, letters};
 use treekeeper_model::acl_rules::{ANYONE, AclRule, SELF};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Subtrees, ZnodePath, printable_json};
@@ -123,7 +123,12 @@ impl ExportedRules {
             .filter(|it| !["ip", "super"].contains(&&*it.scheme))
             .collect();
         let mut names = BTreeMap::from([(Identity::anyone(), ANYONE.to_owned())]);
+        // A read-only login is not the syncer's.
         if let [own] = own[..]
+            && acls.values().any(|acl| {
+                acl.granted_to(std::slice::from_ref(own)) & WRITE != 0
+                    && acl.grants().any(|(it, _)| it.label() == own.label())
+            })
             && known
                 .principals
                 .get(SELF)

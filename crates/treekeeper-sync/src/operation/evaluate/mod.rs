@@ -7,7 +7,8 @@ mod roots;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
-use treekeeper_model::{Bump, DesiredTree};
+use treekeeper_model::history::{Entry, HISTORY_MAX};
+use treekeeper_model::{Bump, DesiredTree, Intent};
 use treekeeper_plan::TreeDigest;
 use treekeeper_secrets::Redaction;
 
@@ -118,6 +119,20 @@ pub(crate) async fn read_files(
 }
 
 impl Deployment<'_> {
+    /// Returns whether this is a rollback to a commit that the cluster has had, or may have had before its history.
+    pub(crate) fn returns_to_deployed(&self) -> bool {
+        let admission = &self.options.admission;
+        let target = self.target.revision.as_str();
+        let names_target = |entry: &Entry| entry.commit == target || entry.from.as_deref() == Some(target);
+        let is_partial = admission.history_fault.is_some() || admission.history.len() >= HISTORY_MAX;
+        let is_current = self.cluster.current().as_ref() == Some(&self.target.revision);
+        self.policy.intent == Intent::Rollback
+            && (is_partial
+                || is_current
+                || admission.undoes.is_some()
+                || admission.history.iter().any(names_target))
+    }
+
     /// Returns whether the plan is against the base of a pull request instead of a cluster.
     pub(crate) fn is_against_base(&self) -> bool {
         self.redaction.is_some_and(Redaction::is_none)

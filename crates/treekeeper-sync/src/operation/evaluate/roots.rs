@@ -112,7 +112,7 @@ impl Deployment<'_> {
 
             let shown = printable(path.as_str());
             let state = self.cluster.state.state();
-            if state.is_some_and(|state| state.roots.contains(root)) {
+            if state.is_some_and(|state| state.roots.contains(root)) || self.returns_to_deployed() {
                 let warning = format!("a tree file owns {shown}, but running systems write to {data}");
                 receipt.warn_once(warning);
                 continue;

@@ -45,6 +45,8 @@ struct AclPlanner<'a> {
     cluster: &'a ClusterReading,
     desired: Option<&'a DesiredTree>,
     only_prunes: bool,
+    /// See [`Creation::was_deployed`].
+    was_deployed: bool,
     receipt: &'a mut Receipt,
     cache: &'a mut Option<DiffCache>,
     session: Vec<Identity>,
@@ -86,6 +88,7 @@ pub(crate) async fn check(
         cluster: &reading.cluster,
         desired: deployment.map(|it| &**it.desired),
         only_prunes: deployment.is_some_and(|it| it.versions.only_prunes()),
+        was_deployed: deployment.is_some_and(|it| it.returns_to_deployed()),
         receipt: &mut run.receipt,
         cache: run.cache,
         session: Vec::new(),
@@ -285,13 +288,13 @@ impl AclPlanner<'_> {
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
         if !dropped.is_empty() && self.has_acl_rules() && !self.policy.overrides.adopt {
-            let options = &self.operation.options;
-            if self.operation.context.acl.mode == AclMode::Enforce && !options.is_comparison {
+            let is_exempt = self.operation.options.is_comparison || self.is_recovery();
+            if self.operation.context.acl.mode == AclMode::Enforce && !is_exempt {
                 self.faults.push(AclFault::DropsIdentities(dropped));
             } else {
                 // Drift must not depend on the identity that checks for it.
                 own = recorded.iter().map(|label| Identity::of_label(label)).collect();
-                if !options.is_comparison && !self.is_recovery() {
+                if !is_exempt {
                     self.dropped = dropped;
                 }
             }
@@ -344,7 +347,7 @@ impl AclPlanner<'_> {
         };
         let strays = matcher
             .strays()
-            .filter(|glob| !self.lacks_acl_settings() && is_taken(glob.prefix()));
+            .filter(|glob| !self.is_recovery() && is_taken(glob.prefix()));
         let mut faults: Vec<_> = strays
             .map(|it| AclFault::OutOfScope(it.as_str().to_owned()))
             .collect();
@@ -528,6 +531,7 @@ impl AclPlanner<'_> {
                 known: &known,
                 ours: &self.ours,
                 is_recovery: self.is_recovery(),
+                was_deployed: self.was_deployed,
                 is_preview: !self.operation.takes_lock(),
             },
         };
@@ -551,19 +555,13 @@ impl AclPlanner<'_> {
                 .retain(|fault| !matches!(fault, AclFault::LocksOut(..)));
             self.faults.push(AclFault::DropsIdentities(self.dropped.clone()));
         }
-        if self.lacks_acl_settings() {
-            // The commit was deployed before, by a machine whose scope allowed its rules.
-            verdict
-                .faults
-                .retain(|fault| !matches!(fault, AclFault::Widens(..)));
-        }
         self.faults.append(&mut verdict.faults);
         if !self.operation.options.is_comparison {
             for warning in verdict.warnings() {
                 self.receipt.warn_once(warning);
             }
-            if !verdict.skipped.is_empty() {
-                plan.keep_drift(|path| verdict.skipped.contains(path));
+            if !verdict.skipped.is_empty() || !verdict.exposing.is_empty() {
+                plan.keep_drift(|path| verdict.skipped.contains(path) || verdict.exposing.contains(path));
             }
         }
 

@@ -24,7 +24,12 @@ impl Deployment<'_> {
         };
         match self.policy.intent {
             _ if self.versions.only_prunes() => OnDrift::Keep,
-            Intent::Rollback if mode.keeps() => OnDrift::Keep,
+            // Only an operator's request makes drift refuse a rollback.
+            Intent::Rollback
+                if mode != OnDrift::Overwrite && self.policy.overrides.on_drift != Some(OnDrift::Refuse) =>
+            {
+                OnDrift::Keep
+            }
             Intent::Deploy if !mode.keeps() && only_overwrites() => OnDrift::Keep,
             Intent::Deploy | Intent::Repair | Intent::Rollback => mode,
         }

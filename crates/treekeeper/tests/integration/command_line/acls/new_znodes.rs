@@ -452,3 +452,19 @@ fn restore_completes_our_own_masked_digest() {
     fixture.transcript("restore 2 /shop/a", 0);
     assert_eq!(acl_for(&fixture, "keeper", "/shop/a"), "keeper:rw");
 }
+
+#[test]
+fn rollback_returns_an_open_child_of_a_closed_parent_by_its_rule() {
+    let fixture = Fixture::builder().logins("").build();
+    fixture.session().create("/shop", b"{}");
+    fixture.session().create("/shop/pool", b"{}");
+    set_acl(&fixture, "/shop", "keeper:cdrwa anyone:r");
+    let rules = rule("/shop/**", "self = 'cdrwa', anyone = 'r'") + &rule("/shop/pool/**", "anyone = 'cdrwa'");
+    for (name, tree) in [("first", WITHOUT_KEY), ("second", "/shop\n")] {
+        fixture.commit_with_settings(name, tree, &rules);
+        fixture.transcript("sync", 0);
+    }
+
+    fixture.transcript("rollback 1", 0);
+    assert_eq!(acl_for(&fixture, "ci", "/shop/pool"), "anyone:cdrwa");
+}

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use treekeeper_model::Overlay;
 use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::{Mount, Overlay};
 
 use super::keys::{Config, PathKey};
 
@@ -34,6 +34,8 @@ pub struct Overrides {
     pub tree_directory: Option<PathBuf>,
     pub overlay: Option<Overlay>,
     pub lock: Option<LockStyle>,
+    /// The mounts for a configuration that has none.
+    pub mounts: Vec<Mount>,
     pub environment: Environment,
     /// The values that a clone supplies for the clusters without a URL, by the name of each cluster's section.
     pub from_clone: BTreeMap<Option<String>, Overrides>,
@@ -60,6 +62,9 @@ impl Overrides {
         git.path = flags.path.map_or(git.path.clone(), PathKey::One);
         git.mirror = flags.tree_directory.or(git.mirror.take());
         config.lock = flags.lock.unwrap_or(config.lock);
+        if config.mount.is_empty() {
+            config.mount = flags.mounts;
+        }
         config.overlay = flags.overlay.unwrap_or(config.overlay);
         config.zookeeper = flags.zookeeper.unwrap_or(config.zookeeper.clone());
     }

@@ -103,6 +103,13 @@ impl UserClone {
 
     /// Returns whether a branch of a remote contained a commit at the last `git fetch` or `git push`.
     pub fn has_pushed(&self, commit: &Revision, remote: &CloneRemote) -> bool {
+        // A push to a fork moves the same tracking branches.
+        let target = self.ask(&["remote", "get-url", "--push", "--", &remote.name]);
+        let target = target.and_then(|url| repository_name(&self.absolute(&url)));
+        if target.is_some_and(|target| !remote.is(&target)) {
+            return false;
+        }
+
         let branches = format!("refs/remotes/{}", remote.name);
         let first = self.ask(&[
             "for-each-ref",

@@ -23,6 +23,7 @@ use treekeeper_sync::operation::Depth;
 
 use super::worktree::{self, DeployedFiles};
 use crate::actor::machine;
+use crate::repository::mirror_place::default_mirror;
 use crate::settings::Settings;
 
 /// The name of the commit that is checked out.
@@ -236,11 +237,12 @@ impl RecordedCluster {
         Standing::Unconfirmed
     }
 
-    /// Returns the recorded layers and overlay mode, unless the settings have their own.
-    fn meaning(&self, settings: &Settings) -> Overrides {
+    /// Returns the recorded layers, overlay mode, mounts and lock style, unless the settings have their own.
+    pub fn meaning(&self, settings: &Settings) -> Overrides {
         let Some(ClusterState {
             meaning: Some(meaning),
             configured_path,
+            lock,
             ..
         }) = &self.state
         else {
@@ -250,6 +252,8 @@ impl RecordedCluster {
         Overrides {
             path: (!settings.sets_path()).then(|| path.clone()),
             overlay: (!settings.sets_overlay()).then_some(meaning.overlay),
+            lock: (!settings.sets_lock()).then_some(*lock),
+            mounts: meaning.mounts.clone(),
             ..Overrides::default()
         }
     }
@@ -277,6 +281,9 @@ pub async fn decide(
         Ok(candidates) => candidates,
         Err(decision) => return Ok(decision),
     };
+    if settings.has_repository() {
+        return candidates.in_place_of_configured(cancel).await;
+    }
     if access == Access::Deploy {
         candidates.check_deployable()?;
     }
@@ -444,6 +451,35 @@ impl<'a> Candidates<'a> {
             remotes,
             standing,
         })
+    }
+
+    /// Uses the clone for a rollback if the configured repository is down, or has lost a commit that was deployed.
+    async fn in_place_of_configured(&self, cancel: &CancellationToken) -> Result<Decision, Problem> {
+        if self.cluster.state.is_none() || !self.clone.is_complete() {
+            return Ok(Decision::Unrelated);
+        }
+
+        let configured = self.settings.repository()?;
+        if engine::resolve(configured.source(None).with_quick_fetch(), cancel)
+            .await
+            .is_ok()
+        {
+            let past = &self.cluster.past_commits;
+            let mirrored = configured.commits(past.iter().map(String::as_str));
+            let is_only_here = |id: &String| !mirrored.contains_key(id) && self.clone.commit(id).is_some();
+            if !past.iter().any(is_only_here) {
+                return Ok(Decision::Unrelated);
+            }
+        }
+
+        // Unpushed commits must stay out of the configured mirror.
+        let mut repository = self.repository(None);
+        repository.standing = Standing::Unconfirmed;
+        repository.defaults.tree_directory = Some(default_mirror(&self.clone.top.to_string_lossy())?);
+        repository.settings = self.settings.with(&repository.defaults);
+        let _ = repository.fetch(Access::Past, cancel).await;
+        let objects = configured.mirror().join("objects").canonicalize();
+        Ok(repository.used(Access::Past, objects.ok().as_slice()))
     }
 
     /// Refuses to deploy from a repository that may be a fork.

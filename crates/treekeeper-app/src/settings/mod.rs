@@ -72,6 +72,8 @@ pub struct Settings {
     has_path: bool,
     /// Whether one of them sets `overlay`.
     has_overlay: bool,
+    /// Whether one of them sets `lock`.
+    has_lock: bool,
     /// Set if a clone supplies the URL.
     stand_in: Option<StandIn>,
 }
@@ -134,6 +136,7 @@ impl Settings {
             has_allow_from_git: sources.sets(name, "allow_from_git"),
             has_path: overrides.path.is_some() || sources.sets(name, "git.path"),
             has_overlay: overrides.overlay.is_some() || sources.sets(name, "overlay"),
+            has_lock: overrides.lock.is_some() || sources.sets(name, "lock"),
             stand_in: from_clone.and_then(|it| it.stand_in.clone()),
             config,
         })
@@ -155,6 +158,11 @@ impl Settings {
     /// Returns whether the overlay mode is configured.
     pub(crate) fn sets_overlay(&self) -> bool {
         self.has_overlay
+    }
+
+    /// Returns whether the lock style is configured.
+    pub(crate) fn sets_lock(&self) -> bool {
+        self.has_lock
     }
 
     /// Returns the name of the cluster's `[clusters.NAME]` section.

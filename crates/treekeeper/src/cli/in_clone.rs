@@ -111,7 +111,7 @@ pub fn locally_with_revision(
     let found = top_of_clone(&here).map(|top| find(top, global, clusters, purpose));
     let Some(Found { mut used, undecided }) = found.transpose()?.flatten() else {
         return Ok(Completed {
-            global: global.clone(),
+            global: as_recorded(global, clusters, purpose),
             revision: revision.map(|named| checkout(global, Settings::git_url, named)),
         });
     };
@@ -126,6 +126,7 @@ pub fn locally_with_revision(
     // The clusters of stages share a repository and a branch, also those that have not been synced yet.
     let shared = Overrides {
         url: repository.defaults.url.clone(),
+        tree_directory: repository.defaults.tree_directory.clone(),
         branch: used.iter().find_map(|(_, it)| it.defaults.branch.clone()),
         stand_in: repository.defaults.stand_in.clone().map(|stand_in| StandIn {
             recorded_name: None,
@@ -168,6 +169,20 @@ pub fn locally_with_revision(
     })
 }
 
+/// Returns the options of a rollback with the recorded settings that the configuration lacks.
+fn as_recorded(global: &Global, clusters: Clusters<'_>, purpose: Purpose) -> Global {
+    let mut completed = global.clone();
+    if purpose.is_rollback()
+        && matches!(clusters, Clusters::Selected)
+        && let Ok(settings) = global.settings()
+        && settings.has_repository()
+        && let Ok(Some(cluster)) = recorded(&settings, clusters, Access::Read)
+    {
+        completed.complete_from_clone(&settings, cluster.meaning(&settings));
+    }
+    completed
+}
+
 /// The clusters whose repository a clone supplies.
 struct Found {
     /// Never empty.
@@ -189,10 +204,12 @@ fn find(
             .as_ref()
             .is_some_and(|it| it.section() == settings.section())
     };
-    let mut all = without_repository(global, clusters);
+    let mut all = concerned(global, clusters);
+    // A rollback may need the clone in place of a configured repository.
+    all.retain(|settings| !settings.has_repository() || purpose.is_rollback());
     all.sort_by_key(|settings| !is_selected(settings));
 
-    let mut used = Vec::new();
+    let mut used: Vec<(Settings, _)> = Vec::new();
     let mut undecided = Vec::new();
     let mut unread = None;
     for settings in all {
@@ -200,7 +217,7 @@ fn find(
         let is_target = is_selected(&settings) || matches!(clusters, Clusters::All);
         let access = match purpose.access() {
             Access::Deploy if !is_target => Access::Read,
-            Access::Past if !is_target && !used.is_empty() => {
+            Access::Past if (!is_target || settings.has_repository()) && !used.is_empty() => {
                 undecided.push(settings);
                 continue;
             }
@@ -219,6 +236,7 @@ fn find(
         };
         match decision {
             Decision::Used(repository) => used.push((settings, repository)),
+            _ if settings.has_repository() => return Ok(None),
             // One cluster must not block the rollback of the others.
             _ if access == Access::Past && matches!(clusters, Clusters::All) => undecided.push(settings),
             Decision::Unusable(reason) if purpose != Purpose::Optional => {
@@ -238,7 +256,11 @@ fn find(
         _ if used.is_empty() => Ok(None),
         // A report has a row for a cluster that cannot be read, but a deployment needs the evidence of each.
         Some((_, problem)) if purpose.access() == Access::Deploy => Err(problem),
-        _ => Ok(Some(Found { used, undecided })),
+        _ => {
+            // The clone stands in for one repository.
+            undecided.retain(|it| !it.has_repository() || it.git_url() == used[0].0.git_url());
+            Ok(Some(Found { used, undecided }))
+        }
     }
 }
 
@@ -282,6 +304,10 @@ pub fn for_worktree(global: &Global, clusters: Clusters<'_>, directory: &Path) -
 }
 
 impl Purpose {
+    fn is_rollback(self) -> bool {
+        matches!(self, Purpose::Rollback | Purpose::PlanOfRollback)
+    }
+
     fn access(self) -> Access {
         match self {
             Purpose::Status | Purpose::Report | Purpose::Plan | Purpose::PlanOfCommit => Access::Read,
@@ -292,12 +318,12 @@ impl Purpose {
 
     /// Returns whether the command fails because of a cluster that cannot be read, and not for lack of a URL.
     fn reports_unread_cluster(self, top: &Path, settings: &Settings) -> bool {
-        self != Purpose::Status && clone_repository::may_stand_in(top, settings)
+        self != Purpose::Status && !settings.has_repository() && clone_repository::may_stand_in(top, settings)
     }
 }
 
-/// Returns the settings of the clusters that have no URL. The command itself reports an invalid configuration.
-fn without_repository(global: &Global, clusters: Clusters<'_>) -> Vec<Settings> {
+/// Returns the settings of the clusters that a command reads. The command itself reports an invalid configuration.
+fn concerned(global: &Global, clusters: Clusters<'_>) -> Vec<Settings> {
     let fleet = || global.fleet().map(|fleet| fleet.clusters);
     let all = match (clusters, global.settings()) {
         (Clusters::All, _) => fleet(),
@@ -305,9 +331,7 @@ fn without_repository(global: &Global, clusters: Clusters<'_>) -> Vec<Settings> 
         (Clusters::Selected, Ok(settings)) if settings.stage().is_some() => fleet(),
         (_, settings) => settings.map(|settings| vec![settings]),
     };
-    let mut all = all.unwrap_or_default();
-    all.retain(|settings| !settings.has_repository());
-    all
+    all.unwrap_or_default()
 }
 
 fn recorded(

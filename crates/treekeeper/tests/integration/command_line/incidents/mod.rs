@@ -11,6 +11,7 @@ mod offered;
 mod one_screen;
 pub(super) mod operator;
 pub(super) mod rollback;
+mod rollback_anywhere;
 mod screens;
 pub(super) mod status;
 pub(super) mod stops;

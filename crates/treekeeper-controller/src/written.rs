@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::{
-    DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, Zxid, json_object,
+    DesiredTree, KeyMerge, Revision, SecretPaths, SharedBytes, ZnodePath, Zxid, json_object,
 };
 use treekeeper_plan::{Change, Plan, between};
 
@@ -20,8 +20,8 @@ pub struct Written {
     pub has_decrypted: bool,
     /// The paths, with their data if there are few. A deleted znode has no data.
     paths: BTreeMap<ZnodePath, Option<Vec<u8>>>,
-    /// The earlier data of the shared JSON znodes, in which only the changed keys count.
-    shared: BTreeMap<ZnodePath, Properties>,
+    /// The earlier data of the znodes that are merged by key, in which only the changed keys count.
+    shared: BTreeMap<ZnodePath, SharedBytes>,
 }
 
 impl Written {
@@ -44,8 +44,8 @@ impl Written {
             .iter()
             .any(|it| after.encrypted.contains_key(it.path()));
         let shared = plan.changes.iter().filter_map(|change| match change {
-            Change::Set { path, old, .. } if after.ownership.keys_at(path).is_some() => {
-                Some((path.clone(), json_object(old)?))
+            Change::Set { path, data, old, .. } if after.merges_by_key(path, [data, old]) => {
+                Some((path.clone(), old.clone()))
             }
             _ => None,
         });
@@ -81,13 +81,13 @@ impl Written {
         true
     }
 
-    /// Returns whether a drifted znode still has the keys that were written; `None` unless it is shared JSON.
+    /// Returns whether a drifted znode still has the keys that were written; `None` unless it is merged by key.
     fn has_written_keys(&self, drift: &Change) -> Option<bool> {
         let Change::Set { path, data, old, .. } = drift else {
             return None;
         };
         let merge = KeyMerge {
-            earlier: vec![self.shared.get(path)?.clone()],
+            earlier: vec![json_object(self.shared.get(path)?)?],
             between: Vec::new(),
             new: json_object(data)?,
             live: json_object(old)?,

@@ -151,7 +151,13 @@ pub fn property_text(
 pub fn kept_text(plan: &Plan) -> Option<String> {
     let mut paths: Vec<&ZnodePath> = plan.kept_drift.iter().map(Change::path).collect();
     paths.sort_unstable();
-    let paths: Vec<String> = paths.iter().map(|path| escaped(path.as_str())).collect();
+    let place = |path: &ZnodePath| match plan.merged.get(path) {
+        Some(keys) if !keys.kept.is_empty() && !plan.secret.has(path) => {
+            escaped(&format!("{path} ({})", listed(&keys.kept, NAMED_MAX)))
+        }
+        _ => escaped(path.as_str()),
+    };
+    let paths: Vec<String> = paths.into_iter().map(place).collect();
     (!paths.is_empty()).then(|| format!("drift is kept at {}", listed(&paths, NAMED_MAX)))
 }
 

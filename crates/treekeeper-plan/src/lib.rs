@@ -108,7 +108,7 @@ pub struct Plan {
     pub conflicts: BTreeSet<ZnodePath>,
     /// The conflicts that `on_drift = "never-overwrite"` refuses; a plan with any must be refused.
     pub refused_conflicts: BTreeSet<ZnodePath>,
-    /// The shared JSON znodes whose live edits are merged with the commit by key.
+    /// The znodes whose live edits are merged with the commit by key.
     pub merged: BTreeMap<ZnodePath, KeyConflicts>,
     /// The context from neighboring znodes that affects the masking of each changed znode.
     pub neighbors: BTreeMap<ZnodePath, Neighbors>,

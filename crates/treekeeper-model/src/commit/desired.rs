@@ -140,6 +140,13 @@ impl SkippedFile<'_> {
 }
 
 impl DesiredTree {
+    /// Returns whether the keys of a znode with these versions are separate values: a mounted file is one value, unless
+    /// it is shared with an application.
+    pub fn merges_by_key(&self, path: &ZnodePath, versions: [&[u8]; 2]) -> bool {
+        let has_properties = !self.is_mounted(path) && versions.iter().all(|data| !data.is_empty());
+        has_properties || self.ownership.keys_at(path).is_some()
+    }
+
     /// Returns the tree that tree files alone define.
     pub fn new(tree: Tree<DesiredNode>, roots: Arc<BTreeMap<Box<str>, RootScope>>) -> DesiredTree {
         DesiredTree {

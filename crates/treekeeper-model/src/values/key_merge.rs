@@ -16,12 +16,14 @@ pub struct KeyMerge {
     pub is_rollback: bool,
 }
 
-/// The keys that both sides have changed, with a dot between their levels.
+/// The keys that were changed live, with a dot between their levels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyConflicts {
     /// The keys that get the new commit's value.
     pub overwritten: Vec<String>,
     pub left_removed: Vec<String>,
+    /// The keys that the commits do not change, and that keep their live values.
+    pub kept: Vec<String>,
 }
 
 impl KeyMerge {
@@ -47,7 +49,13 @@ impl KeyMerge {
     fn merge_key(&self, prefix: &str, key: &Text, conflicts: &mut KeyConflicts) -> Option<Value> {
         let new = self.new.find(key);
         let live = self.live.find(key);
-        if live == new || self.earlier.iter().all(|old| old.find(key) == new) {
+        if live == new {
+            return live.cloned();
+        }
+
+        let name = format!("{prefix}{}", key.to_str_lossy());
+        if self.earlier.iter().all(|old| old.find(key) == new) {
+            conflicts.kept.push(name);
             return live.cloned();
         }
         if self
@@ -59,7 +67,6 @@ impl KeyMerge {
             return new.cloned();
         }
 
-        let name = format!("{prefix}{}", key.to_str_lossy());
         match self.inside(key) {
             Some(inner) if live.is_some() && (new.is_some() || self.is_rollback) => {
                 let merged = inner.merge_below(&format!("{name}."), conflicts);

@@ -72,6 +72,7 @@ pub struct Checks {
 #[derive(Clone, Debug, Default)]
 pub struct ValidationSummary {
     globs: Vec<Glob>,
+    rules: Vec<(Rule, Option<Arc<Validator>>)>,
     /// The warnings about the rules and their schemas; safe to print.
     pub idle: Vec<String>,
     /// The findings about the repository files.
@@ -313,6 +314,7 @@ impl Checks {
             |file: &[Diagnostic]| file_findings(file.iter().map(|it| (it.clone(), Affected::Commit)));
         ValidationSummary {
             globs: self.globs(),
+            rules: self.rules.clone(),
             idle: self.idle(desired).iter().map(line).collect(),
             of_settings: warnings.chunk_by(is_of_same_file).flat_map(findings).collect(),
         }
@@ -327,6 +329,17 @@ impl Checks {
 }
 
 impl ValidationSummary {
+    /// Returns whether a znode would pass the rules with other data than the commit's.
+    pub fn accepts(&self, path: &ZnodePath, data: &SharedBytes) -> bool {
+        let matches = |globs: &[Glob]| globs.iter().any(|glob| glob.matches(path));
+        self.rules
+            .iter()
+            .filter(|(rule, _)| matches(&rule.paths) && !matches(&rule.exclude))
+            .all(|(rule, validator)| {
+                finding::of_rule(path, data, rule, validator.as_deref(), &SecretNames::default()).is_empty()
+            })
+    }
+
     /// Returns the findings about a commit's files, and about the data of the znodes that a plan writes.
     pub fn findings<'a>(
         &self,

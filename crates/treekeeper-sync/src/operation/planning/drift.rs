@@ -116,7 +116,7 @@ impl Deployment<'_> {
             plan.refused_conflicts = refused.cloned().collect();
         }
         if options.reverts.is_none() && mode.keeps() {
-            self.merge_shared_json(plan, commits);
+            self.merge_by_key(plan, commits);
         }
 
         // The removed changes no longer count against the delete budget.

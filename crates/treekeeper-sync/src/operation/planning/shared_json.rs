@@ -1,4 +1,4 @@
-//! The merge and the checks of znodes that `[ownership.json]` shares with an application.
+//! The merge by key of the properties of tree files and of the znodes in `[ownership.json]`, and the checks of the latter.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 
 impl Deployment<'_> {
-    /// Narrows each conflict in a shared znode to the keys in which the commits differ.
-    pub(crate) fn merge_shared_json(&self, plan: &mut Plan, commits: DriftCheck<'_>) {
+    /// Narrows each conflict in a JSON object to the keys in which the commits differ.
+    pub(crate) fn merge_by_key(&self, plan: &mut Plan, commits: DriftCheck<'_>) {
         let between = self.trees_between();
         let mut unwritten = BTreeSet::new();
         for change in plan
@@ -31,20 +31,31 @@ impl Deployment<'_> {
                 continue;
             }
 
-            plan.merged.insert(change.path().clone(), conflicts);
-            if merged == merge.live {
-                unwritten.insert(change.path().clone());
-            } else if merged != merge.new
-                && let Change::Set {
-                    path,
-                    data,
-                    old,
-                    version,
-                    czxid,
-                    ..
-                } = change
-            {
-                let merged = merged_bytes(merged, &[old, data]);
+            let Change::Set {
+                path,
+                data,
+                old,
+                version,
+                czxid,
+            } = change
+            else {
+                continue;
+            };
+            let is_unwritten = merged == merge.live;
+            let is_whole = merged == merge.new;
+            let merged = merged_bytes(merged, &[old, data]);
+
+            // The rules describe the commit's data: not an application's keys, and not a snapshot's hashes.
+            let is_checked =
+                !is_whole && self.redaction.is_none() && commits.new.ownership.keys_at(path).is_none();
+            if is_checked && !self.files.validated.accepts(path, &merged) {
+                continue;
+            }
+
+            plan.merged.insert(path.clone(), conflicts);
+            if is_unwritten {
+                unwritten.insert(path.clone());
+            } else if !is_whole {
                 plan.kept_drift.push(Change::Set {
                     path: path.clone(),
                     data: std::mem::replace(data, merged.clone()),
@@ -54,6 +65,7 @@ impl Deployment<'_> {
                 });
             }
         }
+
         if plan.merged.is_empty() {
             return;
         }
@@ -66,7 +78,7 @@ impl Deployment<'_> {
         Change::sort(&mut plan.kept_drift);
     }
 
-    /// Returns the versions of a shared znode that a change sets, if an earlier commit has it and all are JSON.
+    /// Returns the versions of a znode that a change sets, if an earlier commit has it and all are JSON.
     fn key_merge(
         &self,
         change: &Change,
@@ -76,7 +88,9 @@ impl Deployment<'_> {
         let Change::Set { path, data, old, .. } = change else {
             return None;
         };
-        commits.new.ownership.keys_at(path)?;
+        if !commits.new.merges_by_key(path, [data, old]) {
+            return None;
+        }
 
         let object = |commit: &DesiredTree| json_object(&commit.tree.content(commit.tree.find(path)?).data);
         let merge = KeyMerge {

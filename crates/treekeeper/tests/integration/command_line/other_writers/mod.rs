@@ -3,6 +3,7 @@
 pub(super) mod backups;
 pub(super) mod drift;
 mod hints;
+mod merged_properties;
 pub(super) mod never_overwrite;
 pub(super) mod on_drift;
 pub(super) mod overtaken;

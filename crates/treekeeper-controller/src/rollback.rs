@@ -2,7 +2,6 @@
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{Intent, Problem, Revision, counted, history as ring, printable};
 use treekeeper_sync::action::RollbackBody;
@@ -38,7 +37,7 @@ impl Target {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct EarlierDeployment {
     commit: String,
-    /// Warnings about skipped history entries, and about a number that is also that of a row; safe to print.
+    /// Warnings about skipped history entries, and about the target of a number; safe to print.
     warnings: Vec<String>,
 }
 
@@ -53,14 +52,10 @@ pub async fn run<S: Service>(
     run: &mut Run<'_, S>,
 ) -> Result<Receipt, Problem> {
     let (revision, warnings) = match (Target::parse(&body.target), &body.commit) {
-        (Target::Steps(steps), Some(fixed)) if trigger.is_served() => {
-            let history = run.connection.session().history().await?;
-            let rows = history.partial().map_or(&[][..], Vec::as_slice);
-            (
-                fixed.to_string(),
-                Vec::from_iter(counted_back(steps, fixed.as_str(), rows)),
-            )
-        }
+        (Target::Steps(steps), Some(fixed)) if trigger.is_served() => (
+            fixed.to_string(),
+            Vec::from_iter(counted_back(steps, fixed.as_str())),
+        ),
         // Only a full id can be checked against the review without the git host.
         (Target::Revision(id), Some(reviewed)) if reviewed.as_str().starts_with(&id) => {
             (reviewed.to_string(), Vec::new())
@@ -148,7 +143,7 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
     });
     let earlier = |commit: &str| EarlierDeployment {
         commit: commit.to_owned(),
-        warnings: passed_over.chain(counted_back(steps, commit, recorded)).collect(),
+        warnings: passed_over.chain(counted_back(steps, commit)).collect(),
     };
 
     // If the history is too short, the error says how far it reaches.
@@ -185,19 +180,10 @@ fn has_incomplete_deployment(cluster: &ClusterReading, line: &[&str]) -> bool {
         .any(|commit| Some(commit) != pinned && !line.contains(&commit.as_str()))
 }
 
-/// Returns the warning for a number that the operator may have taken from a row of the history.
-fn counted_back(steps: usize, commit: &str, history: &[HistoryRecord]) -> Option<String> {
-    if steps == 1 {
-        return None;
-    }
-
-    let mut warning = format!("the target is {steps} deployments back, at {commit:.12}");
-    if let Some(row) = history.iter().find(|row| row.number == steps as u64)
-        && let Ok(entry) = &row.entry
-    {
-        warning += &format!("; row #{steps} of the history is {:.12}", entry.commit);
-    }
-    Some(printable(&warning).into_owned())
+/// Returns the warning that names the target of a number, which the operator may have taken for that of a backup.
+fn counted_back(steps: usize, commit: &str) -> Option<String> {
+    let warning = format!("the target is {steps} deployments back, at {commit:.12}");
+    (steps > 1).then(|| printable(&warning).into_owned())
 }
 
 #[cfg(test)]

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use treekeeper_controller::store::{follow_ups, records, status};
 use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths};
+use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths, printable};
 use treekeeper_plan::{Change, Plan, between};
 use treekeeper_promotion::{CommitChange, FailedChange, VerdictState};
 use treekeeper_report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
@@ -17,6 +18,9 @@ use treekeeper_sources::Rules;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 
 use crate::repository::Repository;
+
+/// The shortest abbreviation of a commit id that git accepts.
+const ID_DIGITS_MIN: usize = 4;
 
 /// Returns the recorded deployments.
 ///
@@ -106,16 +110,49 @@ pub(crate) struct SelectedDeployment {
     records: CommitRecords,
 }
 
-/// Finds a deployment by the number that the history lists it with.
+/// The name of an entry of the history.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum EntryName {
+    Number(u64),
+    /// The start of a commit id, which stands for the commit's last deployment.
+    Commit(String),
+}
+
+impl EntryName {
+    /// Parses a name. Digits are a number unless they are as many as git shows of a commit id.
+    pub fn parse(text: &str) -> EntryName {
+        match text.trim_start_matches('#').parse() {
+            Ok(number) if text.len() < Revision::DIGITS_MIN => EntryName::Number(number),
+            _ => EntryName::Commit(text.to_ascii_lowercase()),
+        }
+    }
+
+    fn selects(&self, entry: &KnownDeployment) -> bool {
+        match self {
+            EntryName::Number(number) => entry.number == *number,
+            EntryName::Commit(id) => {
+                let has_id = id.len() >= ID_DIGITS_MIN && entry.commit.starts_with(id);
+                (has_id && entry.kind.is_deployment()) || id.parse() == Ok(entry.number)
+            }
+        }
+    }
+}
+
+/// Finds the newest entry with a name.
 ///
 /// # Errors
-/// Fails if no readable entry has that number, and on NoAuth or a lost session.
-pub(crate) async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment, Problem> {
+/// Fails if no readable entry has that name, and on NoAuth or a lost session.
+pub(crate) async fn chosen(session: &Session, name: &EntryName) -> Result<SelectedDeployment, Problem> {
     let (mut report, recorded) = read(session).await?;
-    let deployment = report.known_mut().find(|known| known.number == number).cloned();
+    let deployment = report.known_mut().find(|known| name.selects(known)).cloned();
     let mut chosen = deployment.and_then(|it| choose(it, &recorded)).ok_or_else(|| {
+        let name = match name {
+            EntryName::Number(number) => number.to_string(),
+            EntryName::Commit(id) => printable(id).into_owned(),
+        };
         Problem::absent(format!(
-            "deployment {number} is not in the history or cannot be read"
+            "deployment {name} is not in the history or cannot be read"
         ))
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)
@@ -127,7 +164,7 @@ pub(crate) async fn chosen(session: &Session, number: u64) -> Result<SelectedDep
 
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
-        let saved = zk::read_index(session, &stored, number)
+        let saved = zk::read_index(session, &stored, chosen.deployment.number)
             .await?
             .into_iter()
             .map(|entry| SavedZnode {

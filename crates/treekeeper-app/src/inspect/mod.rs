@@ -7,7 +7,7 @@ pub mod acls;
 pub(crate) mod blame;
 pub(super) mod blame_input;
 pub mod browse;
-pub(crate) mod history;
+pub mod history;
 pub mod inventory;
 pub mod places;
 pub(crate) mod search;

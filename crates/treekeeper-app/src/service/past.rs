@@ -10,6 +10,7 @@ use treekeeper_session::Session;
 use super::answer::Answer;
 use super::{ClusterService, blocking};
 use crate::inspect::history;
+use crate::inspect::history::EntryName;
 use crate::inspect::places::SourceLines;
 
 /// The most deployments whose commits the history lists, since each takes a git process.
@@ -42,8 +43,8 @@ impl ClusterService {
         .await
     }
 
-    pub(super) async fn deployment(&self, number: u64, session: &Session) -> Result<Answer, Problem> {
-        let mut chosen = history::chosen(session, number).await?;
+    pub(super) async fn deployment(&self, name: &EntryName, session: &Session) -> Result<Answer, Problem> {
+        let mut chosen = history::chosen(session, name).await?;
         let repository = self.repository.clone();
         let rules = self.syncer()?.policy.rules.clone();
         let (mut deployment, plan) = blocking(move || {

@@ -27,6 +27,7 @@ use super::{ClusterService, Run, blocking, unless};
 use crate::deploy::{restore, sync};
 use crate::inspect::blame::{BlameInput, blame};
 use crate::inspect::browse;
+use crate::inspect::history::EntryName;
 use crate::inspect::places::{SourceLines, places};
 use crate::inspect::search::search;
 use crate::operate::hosts::{count_commits_behind, hosts};
@@ -53,7 +54,7 @@ pub enum Query {
     Lock,
     History,
     /// The changes of one entry of the history.
-    Deployment(u64),
+    Deployment(EntryName),
     /// The difference between an earlier commit, or none, and another one.
     Change(Option<Revision>, Revision),
     /// The children of a znode whose names come after this one.
@@ -328,7 +329,7 @@ impl ClusterService {
                 Answer::Hosts(counted.await?)
             }
             Query::History => self.history(session).await?,
-            Query::Deployment(number) => self.deployment(*number, session).await?,
+            Query::Deployment(name) => self.deployment(name, session).await?,
             Query::Change(before, commit) => self.change(before.clone(), commit.clone(), session).await?,
             Query::Level(path, after) => Answer::Level(browse::level(session, path, after).await?),
             Query::Siblings(path) => Answer::Level(browse::siblings(session, path).await?),

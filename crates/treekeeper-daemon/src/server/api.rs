@@ -12,6 +12,7 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
+use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
 use treekeeper_controller::access::judge;
 use treekeeper_controller::znode_path::live_path;
@@ -254,7 +255,14 @@ pub(super) async fn deployment(
     form: ParsedTextOption,
 ) -> Response {
     match number {
-        Ok(Path(number)) => respond_in(&context, ClusterQuery::Deployment(number), form).await,
+        Ok(Path(number)) => {
+            respond_in(
+                &context,
+                ClusterQuery::Deployment(EntryName::Number(number)),
+                form,
+            )
+            .await
+        }
         Err(_) => bad_request("expected a deployment number"),
     }
 }

@@ -1,6 +1,6 @@
 //! The report of `history`: the last deployments, heals and edits, newest first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -111,6 +111,9 @@ pub struct KnownDeployment {
     /// Whether the rollback was the response to a failed commit.
     #[serde(skip)]
     pub is_automatic: bool,
+    /// Whether a later entry has deployed the same commit.
+    #[serde(skip)]
+    pub is_repeated: bool,
     #[serde(skip)]
     sync_id: String,
 }
@@ -194,10 +197,12 @@ impl HistoryReport {
     /// `converged` is the commit that all hosts run now, and since when.
     pub fn of(recorded: &[HistoryRecord], mut converged: Option<(String, i64)>) -> HistoryReport {
         let mut deployments = Vec::new();
+        let mut later = BTreeSet::new();
         for (place, one) in recorded.iter().enumerate().rev() {
             let mut deployment = Deployment::of(one);
             if let (Deployment::Known(known), Ok(entry)) = (&mut deployment, &one.entry) {
                 if known.is_deployment() {
+                    known.is_repeated = !later.insert(&entry.commit);
                     known.before = commit_before(entry, &recorded[..place]);
                     let own = converged.take().filter(|(commit, _)| *commit == known.commit);
                     let since = own.map(|(_, at_ms)| at_ms.saturating_sub(one.created_ms));
@@ -246,12 +251,7 @@ impl HistoryReport {
             Deployment::Known(known) => Some(known),
             Deployment::Unreadable { .. } => None,
         });
-        let digits = known
-            .clone()
-            .map(|known| known.number.to_string().len())
-            .max()
-            .unwrap_or(0);
-        let mut text: String = known.map(|known| known.row(digits, commits)).collect();
+        let mut text: String = known.map(|known| known.row(commits)).collect();
 
         for deployment in &self.deployments {
             match deployment {
@@ -259,14 +259,14 @@ impl HistoryReport {
                     text.push_str(&format!("(#{number} cannot be read: {unreadable})\n"));
                 }
                 Deployment::Known(known) => {
-                    let number = known.number;
+                    let label = known.label();
                     // Losses are znodes that were not backed up, and older backups that were evicted.
-                    text.extend(known.losses().map(|loss| format!("(#{number} {loss})\n")));
+                    text.extend(known.losses().map(|loss| format!("({label} {loss})\n")));
                     text.extend(
                         known
                             .failures
                             .iter()
-                            .map(|why| format!("(after #{number}, {why})\n")),
+                            .map(|why| format!("(after {label}, {why})\n")),
                     );
                 }
             }
@@ -326,6 +326,7 @@ impl KnownDeployment {
             failures: Vec::new(),
             failures_unknown: None,
             is_automatic: entry.automatic,
+            is_repeated: false,
             sync_id: entry.sync_id.clone(),
         }
     }
@@ -402,8 +403,26 @@ impl KnownDeployment {
         self.failures = log.after(&self.sync_id).map(ToString::to_string).collect();
     }
 
-    /// Returns the entry's two lines in the list, in which a number has this many digits.
-    fn row(&self, digits: usize, commits: &Commits) -> String {
+    /// Returns the start of the entry's row: its commit, or its number if it has deployed none; safe to print.
+    ///
+    /// A number beside a commit could be taken for the number of deployments to roll back.
+    pub fn label(&self) -> String {
+        if self.kind.is_deployment() {
+            return printable(&format!("{:.12}", self.commit)).into_owned();
+        }
+        format!("#{}", self.number)
+    }
+
+    /// Returns the name that selects exactly this entry.
+    pub fn name(&self) -> String {
+        if self.is_deployment() && !self.is_repeated {
+            return self.label();
+        }
+        self.number.to_string()
+    }
+
+    /// Returns the entry's two lines in the list.
+    fn row(&self, commits: &Commits) -> String {
         let KnownDeployment {
             number,
             commit,
@@ -419,22 +438,19 @@ impl KnownDeployment {
             .range_words(commits)
             .map(|words| words + " ")
             .unwrap_or_default();
-        let subject = commits
-            .get(commit)
-            .map(|commit| range + &quoted_subject(&commit.subject));
-        let heading = printable(&format!("#{number:<digits$}  {commit:12.12}  {mark}")).into_owned();
+        let subject = match commits.get(commit) {
+            _ if !self.kind.is_deployment() => self.kind_text(),
+            Some(commit) => range + &quoted_subject(&commit.subject),
+            None => String::new(),
+        };
+        let heading = format!("{:12}  {mark}{subject}", self.label());
 
         let mut changes = format!("+{created} ~{changed} -{deleted}{}", and_acls(self.acls));
         if self.saved > 0 {
-            changes += &format!(", {} saved", self.saved);
+            changes += &format!(", backup {number}");
         }
-        let details = format!(
-            "{:digits$}   {at}  {}  {changes}  {}  {by}",
-            "",
-            self.kind_text(),
-            self.took()
-        );
-        fitted(&(heading + &subject.unwrap_or_default())) + &fitted(&printable(&details))
+        let details = format!("    {at}  {}  {changes}  {}  {by}", self.kind_text(), self.took());
+        fitted(&heading) + &fitted(&printable(&details))
     }
 
     /// Returns the heading above the changes, which describes the deployment, its actor and its time.

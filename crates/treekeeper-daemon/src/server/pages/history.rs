@@ -8,6 +8,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
+use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_model::{Revision, printable};
 use treekeeper_report::history::{KnownDeployment, SavedZnode};
@@ -98,7 +99,7 @@ pub(crate) async fn deployment(
     let Ok(Path(number)) = number else {
         return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
     };
-    let answer = match read(&context, ClusterQuery::Deployment(number)).await {
+    let answer = match read(&context, ClusterQuery::Deployment(EntryName::Number(number))).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -132,7 +133,12 @@ pub(crate) async fn deployment(
     show(
         StatusCode::OK,
         &DeploymentPage {
-            frame: Frame::new(&context, &caller, "/history", format!("Deployment {number}")),
+            frame: Frame::new(
+                &context,
+                &caller,
+                "/history",
+                format!("Deployment {}", known.label()),
+            ),
             row,
             changes: Changes::of(plan, params.on(&page)),
             reason: stored.and_then(|verdict| verdict.reason.clone()),

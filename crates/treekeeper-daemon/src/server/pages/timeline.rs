@@ -32,6 +32,8 @@ pub(super) struct Timeline {
 /// A deployment, a heal or an edit.
 pub(super) struct Row {
     pub(super) number: u64,
+    /// The commit or the number by which a command selects the entry.
+    pub(super) name: String,
     pub(super) commit: Commit,
     /// The words before the commit's name, if the deployment has other commits too.
     pub(super) range: Option<String>,
@@ -172,6 +174,7 @@ impl Row {
         };
         Row {
             number: known.number,
+            name: known.name(),
             range: known.range_words(commits),
             included: known.included.iter().map(included).collect(),
             unlisted: known.unlisted_commits(),

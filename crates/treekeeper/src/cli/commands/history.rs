@@ -1,6 +1,7 @@
 //! `history`: the last deployments, newest first, or the changes of one deployment.
 
 use clap::{Args, Subcommand};
+use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Query, View};
 use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
@@ -13,8 +14,8 @@ use crate::cli::server::ServerArgs;
 const EXAMPLES: &str = "Examples:
   # List recent deployments
   treekeeper history
-  # Show the changes of deployment 12
-  treekeeper history show 12";
+  # Show the changes that the deployment of a commit made
+  treekeeper history show 5778b5759409";
 
 /// List past deployments, heals and edits
 ///
@@ -41,8 +42,9 @@ enum HistoryCommand {
 /// Options of `history show`.
 #[derive(Debug, Args)]
 struct ShowArgs {
-    /// Deployment number, as listed by `treekeeper history`
-    number: u64,
+    /// Commit id, or the number that `treekeeper history` shows for a backup or a row without a commit
+    #[arg(value_name = "COMMIT|NUMBER")]
+    name: String,
     /// Show long values in full
     #[arg(long)]
     full: bool,
@@ -60,5 +62,10 @@ pub fn run(global: &Global, options: &HistoryArgs) -> Result<Exit, Problem> {
         full: shown.full,
         ..global.view()
     };
-    show(global, &options.server, &Query::Deployment(shown.number), view)
+    show(
+        global,
+        &options.server,
+        &Query::Deployment(EntryName::parse(&shown.name)),
+        view,
+    )
 }

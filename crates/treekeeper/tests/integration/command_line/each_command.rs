@@ -97,6 +97,7 @@ fn deploy_and_inspect(tour: &mut Tour) {
     tour.run("status", &second[..12]);
     tour.run("history", &first[..12]);
     tour.run("history show 2", &second[..12]);
+    tour.run(&format!("history show {second:.12}"), &second[..12]);
     tour.run("blame /app", "app.zk:2");
     tour.run("get /app workers", "2");
     tour.run("ls /", "app");

@@ -220,16 +220,11 @@ fn history_marks_failures_and_rollback_treats_numbers_as_step_counts() {
     }
 
     let history = shop.said("history", 0);
-    assert!(
-        history.contains("#3  <bad short>  failed  \"Edit\"\n"),
-        "{history}"
-    );
-    assert!(history.contains("#2  <second short>  \"Edit\"\n"), "{history}");
+    assert!(history.contains("\n<bad short>  failed  \"Edit\"\n"), "{history}");
+    assert!(history.contains("\n<second short>  \"Edit\"\n"), "{history}");
     let said = shop.said("rollback 2", 0);
     assert!(
-        said.contains(
-            "the target is 2 deployments back, at <first short>; row #2 of the history is <second short>"
-        ),
+        said.contains("the target is 2 deployments back, at <first short>"),
         "{said}"
     );
 }

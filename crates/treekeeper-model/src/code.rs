@@ -66,6 +66,17 @@ impl Code {
         [Code::CONFLICT_IN_DATA, Code::UNLOADABLE].contains(&self)
     }
 
+    /// Returns whether such a finding blocks even if it is inherited, unless the cluster is known to have it already.
+    pub fn needs_deployed_precedent(self) -> bool {
+        [
+            Code::UNSUPPORTED_WILDCARD,
+            Code::CONFLICT_IN_TEXT,
+            Code::CONFLICT_IN_DATA,
+            Code::CIPHERTEXT,
+        ]
+        .contains(&self)
+    }
+
     /// Returns the code with this text, if there is one.
     pub fn find(text: &str) -> Option<Code> {
         Code::ALL.iter().copied().find(|code| code.0 == text)

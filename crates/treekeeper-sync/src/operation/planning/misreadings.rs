@@ -97,6 +97,7 @@ pub(crate) async fn introduced(
     let (revision, earlier) = read_predecessor(run, deployment).await?;
     let mut blocks = FileFinding::are_new(findings, &earlier.as_ref().map(of_earlier).unwrap_or_default());
     let earlier = earlier.map(|files| files.desired);
+    let is_of_deployed = earlier.is_some() && revision == deployment.cluster.current();
     let mut edited = None;
     for (blocks, finding) in blocks.iter_mut().zip(findings).filter(|(blocks, _)| **blocks) {
         let Some(path) = finding
@@ -119,6 +120,11 @@ pub(crate) async fn introduced(
             let edited = edited.as_ref().and_then(Option::as_deref);
             *blocks = !edited.is_some_and(|edited| is_unedited(path, &deployment.files.mounts, edited));
         }
+    }
+
+    // The parent may have been refused for the same finding.
+    for (blocks, finding) in blocks.iter_mut().zip(findings) {
+        *blocks |= !is_of_deployed && finding.code.needs_deployed_precedent();
     }
     Ok(blocks)
 }

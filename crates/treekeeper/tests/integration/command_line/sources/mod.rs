@@ -16,6 +16,7 @@ mod large_files;
 pub(super) mod layers;
 pub(super) mod leaves;
 mod misread;
+mod missing_evidence;
 pub(super) mod mounts;
 mod moves;
 mod schema_limits;

@@ -116,9 +116,8 @@ impl<'a> Deployment<'a> {
     /// Returns whether the deployed commit cannot show what wrote the live tree, although the mirror may have it: it is
     /// from another repository, or was read with other settings.
     fn is_history_lost(&self) -> bool {
-        let is_unknown = matches!(self.target.relation, Some((Relation::Unknown, _)));
         let is_adopted = self.policy.overrides.adopt && self.is_deployed_commit_dropped();
-        is_unknown || is_adopted || (self.versions.is_other_meaning() && self.versions.moved_from().is_none())
+        is_adopted || (self.versions.is_other_meaning() && self.versions.moved_from().is_none())
     }
 
     /// Returns whether the branch may no longer have the deployed commit, as after a force push. A sync of a named

@@ -124,7 +124,7 @@ fn needed_commit(
     }
 
     // If undoing the plan yields the tree digest in the state, that is the deployed tree, and git need not be read.
-    if run.cache.is_none()
+    if (run.cache.is_none() || deployment.is_deployed_commit_dropped())
         && let Some(deployed) = deployment.first_unread(reading.cluster.current())
         && let Some(tree) = deployment.proved_deployed(plan, live)
     {

@@ -6,6 +6,7 @@ use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, 
 use treekeeper_plan::{Change, DriftCheck, Origins, Plan};
 use treekeeper_solr::layout::configset_of;
 
+use crate::gate;
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
@@ -71,6 +72,11 @@ impl Deployment<'_> {
         if options.lacks_history && earlier.is_empty() && self.cluster.deployed().is_some() {
             return;
         }
+        let mode = if earlier.is_empty() && self.spares_unknown_writes() {
+            OnDrift::NeverOverwrite
+        } else {
+            mode
+        };
         let commits = DriftCheck {
             new: desired,
             earlier: &earlier,
@@ -121,6 +127,23 @@ impl Deployment<'_> {
 
         // The removed changes no longer count against the delete budget.
         plan.discount_kept_drift(desired);
+    }
+
+    /// Returns whether a sync that lacks the deployed commit must take all live data for other clients' writes.
+    fn spares_unknown_writes(&self) -> bool {
+        // Another repository and other layers are refused by themselves, unless they are adopted.
+        let was_synced = self.cluster.state.state().is_some_and(|state| {
+            state.commit.is_some()
+                && state
+                    .repository
+                    .as_ref()
+                    .is_none_or(|root| gate::is_of(root, self.target))
+        });
+        was_synced
+            && !self.versions.is_other_meaning()
+            && self.on_drift() != OnDrift::Overwrite
+            && self.policy.intent != Intent::Rollback
+            && !self.policy.overrides.adopt
     }
 
     /// Limits a rollback that has no backup to the znodes that its commits have changed.
@@ -203,6 +226,10 @@ impl Deployment<'_> {
         };
 
         let warning = match (guard, &held.unknown) {
+            (Some(guard), _) if self.earlier_trees().is_empty() && self.spares_unknown_writes() => format!(
+                "{guard} acts as \"never-overwrite\", because this commit cannot be compared with the \
+                 deployed commit {deployed:.12}"
+            ),
             (Some(guard), _) if self.earlier_trees().is_empty() => format!(
                 "{guard} does not apply, because this commit cannot be compared with the deployed commit \
                  {deployed:.12}: any drift is overwritten"

@@ -21,3 +21,39 @@ fn refused_first_sync_stays_refused_after_another_commit() {
         assert!(!fixture.session().exists("/app"));
     }
 }
+
+/// Deploys a commit, and replaces it by a force push that a new mirror has never seen.
+fn rewritten() -> Fixture {
+    let fixture = Fixture::new();
+    let first = fixture.commit_tree("/app\n  n = 1\n");
+    fixture.commit_tree("/app\n  n = 2\n");
+    fixture.run("sync").expect(0);
+    fixture.repository.point_at(&first);
+    fixture.commit_tree("/app\n  n = 3\n");
+    fixture
+}
+
+#[test]
+fn keep_spares_manual_edits_without_the_deployed_commit() {
+    let fixture = rewritten();
+    fixture.write("/app", r#"{"n":9}"#);
+    fixture.run("sync --allow-rewind --tree-directory new").expect(3);
+    assert_eq!(fixture.session().text("/app"), r#"{"n":9}"#);
+
+    fixture.session().create("/app/extra", b"manual");
+    let synced = fixture
+        .run("sync --allow-rewind --tree-directory new --overwrite /app")
+        .expect(0);
+    assert!(
+        synced.stderr.contains("drift is kept at /app/extra"),
+        "{}",
+        synced.stderr
+    );
+}
+
+#[test]
+fn tree_without_drift_needs_no_deployed_commit() {
+    let fixture = rewritten();
+    fixture.run("sync --allow-rewind --tree-directory new").expect(0);
+    assert_eq!(fixture.session().text("/app"), r#"{"n":3}"#);
+}

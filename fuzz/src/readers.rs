@@ -5,6 +5,7 @@ use std::sync::Arc;
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::backup::{PartName, read_index};
 use treekeeper_model::cluster::LEDGER_PATH;
+use treekeeper_model::record::Record;
 use treekeeper_model::{Layout, Mount, Observed, SourceFile};
 use treekeeper_promotion::Ledger;
 use treekeeper_sources::{LayerLimits, leaves};

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_model::audit::AUDIT_PATH;
-use treekeeper_model::cluster::{ClusterReading, LEDGER_PATH, LockStyle, ROSTER_PATH};
+use treekeeper_model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
 use treekeeper_model::follow_up::FOLLOW_UP_PREFIX;
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;
-use treekeeper_model::pauses::PAUSES_PATH;
 use treekeeper_model::problem::SessionError;
-use treekeeper_model::{Observed, Problem, ZnodePath};
+use treekeeper_model::{Observed, Problem, ZnodePath, record};
 use treekeeper_plan::Plan;
 use treekeeper_reconciler::LOGOUTS_PATH;
 use treekeeper_reconciler::election::LEADER_PATH;
@@ -139,15 +138,9 @@ impl WatchedChanges {
 
     /// Records that one of treekeeper's own znodes was written.
     pub fn note_own(&mut self, path: &str) {
-        let coordinating = [
-            LEADER_PATH,
-            REQUESTS_PATH,
-            PAUSES_PATH,
-            LOGOUTS_PATH,
-            LEDGER_PATH,
-            FOLLOW_UP_PREFIX,
-        ];
-        self.coordination |= coordinating.iter().any(|own| path.starts_with(own));
+        let coordinating = [LEADER_PATH, REQUESTS_PATH, LOGOUTS_PATH, FOLLOW_UP_PREFIX];
+        self.coordination |= coordinating.iter().any(|own| path.starts_with(own))
+            || record::declared_at(path).is_some_and(|declared| declared.wakes_daemon);
         // A host that is drained or removed blocks no sync.
         self.hosts |= path.starts_with(ROSTER_PATH);
         self.audit |= path.starts_with(AUDIT_PATH);

@@ -1,10 +1,8 @@
 //! Keeps the cluster's record of its safeguards current after a sync, and tells the operator what changed.
 
-use treekeeper_model::Problem;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::safeguards::{self, SAFEGUARDS_PATH, Safeguard, SafeguardRecord, Safeguards};
+use treekeeper_model::safeguards::{self, Safeguard, SafeguardRecord, Safeguards};
 use treekeeper_status::observation::Records;
-use treekeeper_sync::exchange::{ReadNode, update_own};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies;
 
@@ -45,18 +43,17 @@ pub(super) async fn record(
         return;
     }
 
-    let written = update_own(session, SAFEGUARDS_PATH, async |node: Option<ReadNode>| {
-        let old: SafeguardRecord = records::for_update(SAFEGUARDS_PATH, node)?.unwrap_or_default();
+    let written = records::replace(session, async |old: Option<&SafeguardRecord>| {
+        let old = old.cloned().unwrap_or_default();
         let new = updated(&old);
-        Ok::<_, Problem>((changes(&old, &new), Some(new.to_bytes())))
+        Ok((changes(&old, &new), Some(new)))
     });
-    let why = match written.await {
-        Ok(Some(changes)) => return receipt.notes.extend(changes),
-        Ok(None) => "other clients kept changing the record".to_owned(),
-        Err(problem) => problem.to_string(),
-    };
-    let warning = format!("cannot record the safeguards, so other machines may sync without them: {why}");
-    receipt.warnings.push(warning);
+    match written.await {
+        Ok(changes) => receipt.notes.extend(changes),
+        Err(why) => receipt.warnings.push(format!(
+            "cannot record the safeguards, so other machines may sync without them: {why}"
+        )),
+    }
 }
 
 /// Returns the warning of a rollback about the recorded safeguards that it can neither apply nor leave owed.

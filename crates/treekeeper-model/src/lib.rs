@@ -34,7 +34,7 @@ pub use records::observed::{Observed, RecordFault};
 pub use records::reason::Reason;
 pub use records::{
     audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
-    reindex, rewind, safeguards, skipped,
+    record, reindex, rewind, safeguards, skipped,
 };
 pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, SpanKind};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};

@@ -42,7 +42,12 @@ pub struct CommitRequest {
 #[derive(Clone, Debug)]
 pub enum LedgerChange {
     Approval(Approval),
-    Withdrawal(Revision, Cause),
+    Withdrawal {
+        commit: Revision,
+        cause: Cause,
+        /// The commits of earlier withdrawals that every cluster has left behind.
+        obsolete: Vec<Revision>,
+    },
     /// The retried commit, and the commits whose rejection it inherits.
     Retry(Vec<Revision>),
 }
@@ -103,15 +108,18 @@ impl Ledger {
         match ruling {
             LedgerChange::Approval(approval) => self.approve(approval.clone()),
             // A withdrawal is an operator's `reject`. It replaces an earlier withdrawal of the same commit.
-            LedgerChange::Withdrawal(commit, cause) => {
+            LedgerChange::Withdrawal {
+                commit,
+                cause,
+                obsolete,
+            } => {
                 self.rejections
                     .retain(|it| it.commit != *commit || !it.is_withdrawal());
-                let own = |rejection: &Rejection| rejection.cluster == cluster;
-                if self.rejections.iter().filter(|it| own(it)).count() >= REJECTIONS_MAX
-                    && let Some(oldest) = self.rejections.iter().position(own)
-                {
-                    self.rejections.remove(oldest);
+                if self.rejections.len() >= REJECTIONS_MAX {
+                    self.rejections
+                        .retain(|it| !it.is_withdrawal() || !obsolete.contains(&it.commit));
                 }
+
                 self.rejections.push(Rejection {
                     commit: commit.clone(),
                     cluster: cluster.to_owned(),
@@ -179,9 +187,33 @@ impl Facts {
                     by: request.by.clone(),
                     reason: request.reason.as_deref().map(shortened),
                 };
-                Ok(LedgerChange::Withdrawal(commit.clone(), cause))
+                Ok(LedgerChange::Withdrawal {
+                    commit: commit.clone(),
+                    cause,
+                    obsolete: self.obsolete_withdrawals(),
+                })
             }
         }
+    }
+
+    /// Returns the rejected commits that no cluster can deploy any more, or return to after a failure.
+    fn obsolete_withdrawals(&self) -> Vec<Revision> {
+        let has_left = |member: &Member, commit: &Revision| {
+            let is_ahead = member
+                .current()
+                .is_some_and(|it| self.branch.is_newer(it, Some(commit)));
+            is_ahead && member.unavailable.is_none() && member.verdict(commit).is_none()
+        };
+        let staged = || self.members.iter().filter(|member| member.stage.is_some());
+        let withdrawals = staged()
+            .flat_map(Member::own_rejections)
+            .filter(|it| it.is_withdrawal());
+        withdrawals
+            .map(|it| it.commit.clone())
+            .filter(|commit| {
+                self.branch.age(commit).is_some() && staged().all(|member| has_left(member, commit))
+            })
+            .collect()
     }
 
     /// Returns whether a stage has approved or deployed a commit, or a newer one, which contains its change.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, HostsWrite};
 use treekeeper_model::{Revision, ZnodePath, printable};
 
-use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
+use super::checks::CheckRun;
 use super::records::{Rejection, Turn, short_digest};
 use crate::FailedChange;
 
@@ -351,11 +351,6 @@ impl Verdict {
 }
 
 impl Ledger {
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("a ledger is plain JSON"))
-    }
-
     /// Returns the first ledger of a cluster.
     pub fn first(cluster: &ClusterReading) -> Ledger {
         Ledger {
@@ -625,24 +620,6 @@ impl Ledger {
             None => self.verdicts.insert(first_undone, new),
         }
         self.trim();
-    }
-
-    /// Drops the oldest verdict of a full ledger, sparing the verdicts that a rollback needs.
-    fn trim(&mut self) {
-        let needed = [self.current.as_ref(), self.last_good(), self.last_loaded()];
-        let oldest = self
-            .verdicts
-            .iter()
-            .position(|it| !needed.contains(&Some(&it.commit)));
-        if self.verdicts.len() > VERDICTS_MAX
-            && let Some(oldest) = oldest
-        {
-            self.verdicts.remove(oldest);
-        }
-
-        for old in self.verdicts.iter_mut().rev().skip(CHECKED_VERDICTS_MAX) {
-            old.checks.clear();
-        }
     }
 
     pub(super) fn place(&self, commit: &Revision) -> Option<usize> {

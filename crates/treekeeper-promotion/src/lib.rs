@@ -18,6 +18,7 @@ mod grant;
 mod hidden;
 mod hosts;
 mod ledger;
+mod limits;
 mod recheck;
 mod records;
 mod reindexes;

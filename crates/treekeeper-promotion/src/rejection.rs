@@ -8,7 +8,8 @@ use super::ledger::{Grant, Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::watch::shortened;
 
-/// The most rejections that a ledger keeps for its own cluster, and the most for other clusters.
+/// The most rejections that a ledger keeps for its own cluster, and the most for other clusters. Each also rejects all
+/// older commits, unlike an operator's, which therefore stays for as long as it matters.
 pub(super) const REJECTIONS_MAX: usize = 20;
 
 impl Rejection {
@@ -242,7 +243,10 @@ impl Facts {
             )
         });
         all.dedup_by(|one, other| one.commit == other.commit);
-        all.truncate(REJECTIONS_MAX);
+        let older = all.split_off(all.len().min(REJECTIONS_MAX));
+        let is_pending =
+            |it: &Rejection| it.is_withdrawal() && self.branch.is_newer(&it.commit, member.current());
+        all.extend(older.into_iter().filter(is_pending));
         all.extend(self.revert_in(member));
         all
     }
@@ -349,8 +353,18 @@ impl Ledger {
                 own.push(new);
             }
         }
-        let own = own.drain(own.len().saturating_sub(REJECTIONS_MAX)..);
-        own.chain(shared.iter().filter(|it| !is_own(it)))
+        let mut surplus = own
+            .iter()
+            .filter(|it| !it.is_withdrawal())
+            .count()
+            .saturating_sub(REJECTIONS_MAX);
+        own.retain(|it| {
+            let is_dropped = surplus > 0 && !it.is_withdrawal();
+            surplus -= usize::from(is_dropped);
+            !is_dropped
+        });
+        own.into_iter()
+            .chain(shared.iter().filter(|it| !is_own(it)))
             .cloned()
             .collect()
     }

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use jiff::civil::{Weekday, time};
 use jiff::tz::{TimeZone, offset};
 use treekeeper_model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
+use treekeeper_model::record::Record;
 use treekeeper_model::{DataVersion, Observed, Revision};
 use treekeeper_sync::gate::Recurrence;
 

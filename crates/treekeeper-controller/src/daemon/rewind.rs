@@ -11,13 +11,13 @@ use futures_util::future::join;
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
-use treekeeper_model::rewind::{Emptied, REWIND_PATH, REWOUND, Rewind};
+use treekeeper_model::rewind::{Emptied, REWOUND, Rewind};
 use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
 use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::masked_reason;
 use treekeeper_status::observation::Records;
 use treekeeper_sync::action::{Action, ActionRequest};
-use treekeeper_sync::exchange::{Client, ReadNode, ZkReply, ZkRequest, update_own};
+use treekeeper_sync::exchange::{Client, ZkReply, ZkRequest};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::Depth;
 
@@ -263,11 +263,10 @@ impl<P: Process> Daemon<P> {
             emptied,
         };
 
-        let update = async |old: Option<ReadNode>| {
-            let stored: Option<Rewind> = records::for_update(REWIND_PATH, old)?;
+        records::replace(session, async |stored: Option<&Rewind>| {
             let is_first = stored.map(|stored| stored.noticed_at) <= earlier;
-            Ok::<_, Problem>(((), is_first.then(|| record.to_bytes())))
-        };
-        update_own(session, REWIND_PATH, update).await.map(drop)
+            Ok(((), is_first.then(|| record.clone())))
+        })
+        .await
     }
 }

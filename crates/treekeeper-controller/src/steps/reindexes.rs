@@ -2,6 +2,7 @@
 
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
+use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{Problem, printable};
 use treekeeper_solr::{DueReindex, ReindexTerms};
 use treekeeper_sync::operation::Receipt;
@@ -10,7 +11,7 @@ use super::{Steps, obstacle};
 use crate::connection::ClusterClient;
 use crate::runtime::Runtime;
 use crate::service::Service;
-use crate::store::{follow_ups, ledger};
+use crate::store::{follow_ups, ledger, records};
 
 impl<S: Service> Steps<'_, S> {
     /// Counts the old documents of each collection, and ends the reindexes that are done.
@@ -49,7 +50,10 @@ impl<S: Service> Steps<'_, S> {
 
         for (collection, replicas) in results.reloads {
             if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
-                follow_ups::update_skipped(self.session, |skipped| skipped.apply(&replicas)).await?;
+                records::update(self.session, |skipped: &mut SkippedReplicas| {
+                    skipped.apply(&replicas)
+                })
+                .await?;
             }
             receipt.note_once([format!("{} has no old documents left", printable(&collection))]);
             receipt.follow_up.reloaded.retain(|other| *other != collection);
@@ -71,7 +75,7 @@ impl<S: Service> Steps<'_, S> {
                 }
             }
         };
-        follow_ups::update_reindexes(self.session, change).await
+        records::update(self.session, change).await.map(drop)
     }
 
     /// Checks the reindexes after an operation, and adds those that remain to its warnings.
@@ -124,5 +128,5 @@ pub(super) async fn note_reloads(
             );
         }
     };
-    follow_ups::update_reindexes(session, change).await
+    records::update(session, change).await.map(drop)
 }

@@ -6,6 +6,7 @@ use treekeeper_model::follow_up::{
 };
 use treekeeper_model::history::Kind;
 use treekeeper_model::reindex::REINDEX_PATH;
+use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{DataVersion, NAMED_MAX, Observed, Problem, Revision, listed, printable};
 use treekeeper_promotion::{Ledger, OnFailure, VerdictState};
 use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
@@ -13,7 +14,7 @@ use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
 use super::{Steps, reindexes};
 use crate::connection::ClusterClient;
 use crate::service::{Round, Service};
-use crate::store::{follow_ups, ledger};
+use crate::store::{follow_ups, ledger, records};
 
 /// Drops every owed step and reindex, clears the failures from the status, and returns a message for the operator.
 ///
@@ -34,7 +35,10 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
     })
     .await?;
     if stored.known_skipped().is_some() {
-        follow_ups::update_skipped(session, |skipped| skipped.configsets.clear()).await?;
+        records::update(session, |skipped: &mut SkippedReplicas| {
+            skipped.configsets.clear()
+        })
+        .await?;
     }
 
     if !stored.known_reindexes().is_empty() || stored.reindexes.fault().is_some() {
@@ -106,7 +110,7 @@ pub(super) async fn record(
     };
     log(session, note).await?;
     if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
-        follow_ups::update_skipped(session, |skipped| skipped.apply(&replicas)).await?;
+        records::update(session, |skipped: &mut SkippedReplicas| skipped.apply(&replicas)).await?;
     }
 
     reindexes::note_reloads(session, stored, &mut results).await?;
@@ -275,10 +279,5 @@ fn note(
 }
 
 async fn log(session: &impl ClusterClient, change: impl Fn(&mut FailureLog)) -> Result<(), Problem> {
-    if follow_ups::update_failures(session, change).await? {
-        return Ok(());
-    }
-    Err(Problem::busy(
-        "other clients kept changing the log of failed reloads",
-    ))
+    records::update(session, change).await.map(drop)
 }

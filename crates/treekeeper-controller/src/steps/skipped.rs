@@ -10,7 +10,7 @@ use super::{Steps, is_backing_off, obstacle};
 use crate::connection::ClusterClient;
 use crate::runtime::Runtime;
 use crate::service::Service;
-use crate::store::follow_ups;
+use crate::store::{follow_ups, records};
 
 impl<S: Service> Steps<'_, S> {
     /// Runs [`Steps::catch_up`], unless its last failure is too recent. Returns `None` if no replica is skipped.
@@ -80,6 +80,6 @@ impl<S: Service> Steps<'_, S> {
                 record.failure.clone_from(&failure);
             }
         };
-        follow_ups::update_skipped(self.session, change).await
+        records::update(self.session, change).await.map(drop)
     }
 }

@@ -1,14 +1,12 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
-use serde::de::DeserializeOwned;
 use treekeeper_model::cluster::OWN_PATH;
-use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
-use treekeeper_model::reindex::{REINDEX_PATH, Reindexes};
-use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
+use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FollowUps, OWED_PREFIX};
+use treekeeper_model::reindex::REINDEX_PATH;
+use treekeeper_model::skipped::SKIPPED_PATH;
 use treekeeper_model::{Observed, Problem, RecordFault};
-use treekeeper_sync::exchange::{Kind, Mode, ReadNode, update_own};
+use treekeeper_sync::exchange::{Kind, Mode};
 
-use super::records;
 use crate::connection::ClusterClient;
 
 /// Reads the follow-ups of a cluster. If an ACL denies them, they are unreadable.
@@ -66,67 +64,6 @@ pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Re
         stored.add_record(path, &data);
     }
     Ok(stored)
-}
-
-/// Updates the log of failed steps. Returns false if every attempt conflicted with another client.
-///
-/// # Errors
-/// Fails on NoAuth or a lost session.
-pub(crate) async fn update_failures(
-    session: &impl ClusterClient,
-    change: impl Fn(&mut FailureLog),
-) -> Result<bool, Problem> {
-    let updated = update_own(session, FAILURES_PATH, async |old: Option<ReadNode>| {
-        // A new failure replaces a damaged log, since a refusal must be recorded before its rollback can start.
-        let before = old.and_then(|node| serde_json::from_slice(&node.data).ok());
-        let before: FailureLog = before.unwrap_or_default();
-        let mut log = before.clone();
-        change(&mut log);
-        Ok::<_, Problem>(((), (log != before).then(|| log.to_bytes())))
-    });
-    Ok(updated.await?.is_some())
-}
-
-/// Updates the record of skipped replicas.
-///
-/// # Errors
-/// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
-pub(crate) async fn update_skipped(
-    session: &impl ClusterClient,
-    change: impl Fn(&mut SkippedReplicas),
-) -> Result<(), Problem> {
-    update_record(session, SKIPPED_PATH, SkippedReplicas::to_bytes, change)
-        .await?
-        .ok_or_else(|| Problem::busy("other clients kept changing the record of skipped replicas"))
-}
-
-/// Updates the record of reindexes.
-///
-/// # Errors
-/// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
-pub(crate) async fn update_reindexes(
-    session: &impl ClusterClient,
-    change: impl Fn(&mut Reindexes),
-) -> Result<(), Problem> {
-    update_record(session, REINDEX_PATH, Reindexes::to_bytes, change)
-        .await?
-        .ok_or_else(|| super::contended(REINDEX_PATH))
-}
-
-/// Changes a record, which is empty if it is absent. Returns `None` if every attempt conflicts with another client.
-async fn update_record<T: Clone + Default + PartialEq + DeserializeOwned>(
-    session: &impl ClusterClient,
-    path: &str,
-    to_bytes: fn(&T) -> Vec<u8>,
-    change: impl Fn(&mut T),
-) -> Result<Option<()>, Problem> {
-    let updated = update_own(session, path, async |old: Option<ReadNode>| {
-        let before: T = records::for_update(path, old)?.unwrap_or_default();
-        let mut record = before.clone();
-        change(&mut record);
-        Ok::<_, Problem>(((), (record != before).then(|| to_bytes(&record))))
-    });
-    updated.await
 }
 
 /// Claims the owed steps until [`CLAIM_PATH`] is deleted or the session ends. Returns whether this session holds the

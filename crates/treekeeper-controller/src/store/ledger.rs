@@ -1,10 +1,9 @@
 //! Reads and writes of a cluster's ledger, which holds its verdicts and approvals.
 
 use treekeeper_model::Problem;
-use treekeeper_model::cluster::{ClusterReading, LEDGER_PATH};
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::history::{self, Entry, HISTORY_PATH};
 use treekeeper_promotion::{FailedChange, Ledger, VerdictState};
-use treekeeper_sync::exchange::update_own;
 use treekeeper_sync::operation::Depth;
 
 use super::{follow_ups, records};
@@ -54,14 +53,12 @@ async fn update_with(
     session: &impl ClusterClient,
     change: impl AsyncFn(&mut Ledger, &ClusterReading),
 ) -> Result<(Ledger, ClusterReading), Problem> {
-    let updated = update_own(session, LEDGER_PATH, async |old| {
-        let stored = records::for_update(LEDGER_PATH, old)?;
-        let (mut ledger, cluster) = current(session, stored.as_ref()).await?;
+    records::replace(session, async |stored: Option<&Ledger>| {
+        let (mut ledger, cluster) = current(session, stored).await?;
         change(&mut ledger, &cluster).await;
-        let data = (stored.as_ref() != Some(&ledger)).then(|| ledger.to_bytes());
-        Ok::<_, Problem>(((ledger, cluster), data))
-    });
-    updated.await?.ok_or_else(|| super::contended(LEDGER_PATH))
+        Ok(((ledger.clone(), cluster), Some(ledger)))
+    })
+    .await
 }
 
 /// Reads the cluster, and brings a stored ledger up to date with its commit and its owed steps.

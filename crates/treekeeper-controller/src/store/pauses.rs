@@ -1,8 +1,7 @@
 //! Updates of the pauses, which apply to every daemon of a cluster.
 
 use treekeeper_model::Problem;
-use treekeeper_model::pauses::{PATHS_BYTES_MAX, PAUSES_MAX, PAUSES_PATH, Pauses};
-use treekeeper_sync::exchange::{ReadNode, update_own};
+use treekeeper_model::pauses::{PATHS_BYTES_MAX, PAUSES_MAX, Pauses};
 
 use super::records;
 use crate::connection::ClusterClient;
@@ -15,8 +14,8 @@ pub async fn update(
     session: &impl ClusterClient,
     change: impl Fn(&Pauses) -> Pauses,
 ) -> Result<Pauses, Problem> {
-    let updated = update_own(session, PAUSES_PATH, async |old: Option<ReadNode>| {
-        let kept: Pauses = records::for_update(PAUSES_PATH, old)?.unwrap_or_default();
+    records::replace(session, async |old: Option<&Pauses>| {
+        let kept = old.cloned().unwrap_or_default();
         let pauses = change(&kept);
         if pauses.operator_pause_count() > PAUSES_MAX.max(kept.operator_pause_count()) {
             return Err(Problem::refused(format!(
@@ -28,7 +27,7 @@ pub async fn update(
                 "the paused paths would exceed the limit of {PATHS_BYTES_MAX} bytes"
             )));
         }
-        Ok((kept, Some(pauses.to_bytes())))
-    });
-    updated.await?.ok_or_else(|| super::contended(PAUSES_PATH))
+        Ok((kept, Some(pauses)))
+    })
+    .await
 }

@@ -1,18 +1,18 @@
-//! The one place that reads and decodes the ledger, the pauses, the heals, the safeguards and the record of a
-//! restore.
+//! The reading of the records that every sync needs, and the update of any declared record.
 
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use treekeeper_model::cluster::{HEALS_PATH, LEDGER_PATH, OWN_PATH};
 use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::record::Record;
 use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::safeguards::SAFEGUARDS_PATH;
 use treekeeper_model::{Observed, Problem, RecordFault};
 use treekeeper_promotion::Ledger;
 use treekeeper_reconciler::election::LEADER_PATH;
 use treekeeper_status::observation::{DaemonPresence, Records};
-use treekeeper_sync::exchange::{Found, ReadNode};
+use treekeeper_sync::exchange::{Found, ReadNode, UPDATE_TRIES_MAX, update_own};
 
 use crate::connection::ClusterClient;
 
@@ -66,16 +66,53 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
     })
 }
 
-/// Decodes a record that is about to be updated; `None` if it is absent. A damaged record is never overwritten.
-pub(crate) fn for_update<T: DeserializeOwned>(
-    path: &str,
-    node: Option<ReadNode>,
-) -> Result<Option<T>, Problem> {
-    match node.map(|node| Observed::parse(path, &node.data)) {
-        None => Ok(None),
-        Some(Observed::Known(record)) => Ok(Some(record)),
-        Some(Observed::Unreadable { fault, .. }) => Err((&fault).into()),
-    }
+/// Changes a record by compare-and-set. `change` gets the stored record, if there is one, and returns a result with the
+/// record to store; it is called again if another client writes first.
+///
+/// # Errors
+/// Fails on a damaged or full record, NoAuth, a lost session, or if every attempt conflicts with another client.
+pub async fn replace<R: Record, T>(
+    session: &impl ClusterClient,
+    mut change: impl AsyncFnMut(Option<&R>) -> Result<(T, Option<R>), Problem>,
+) -> Result<T, Problem> {
+    let path = R::DECLARED.path;
+    let updated = update_own(session, path, async |node: Option<ReadNode>| {
+        let old = match node.map(|node| R::observed(&node.data)) {
+            Some(Observed::Known(record)) => Some(record),
+            Some(Observed::Unreadable { fault, .. }) if !R::DECLARED.is_replaceable => {
+                return Err(Problem::from(&fault));
+            }
+            _ => None,
+        };
+
+        let (result, new) = change(old.as_ref()).await?;
+        let new = new.filter(|new| Some(new) != old.as_ref());
+        let data = new.map(|new| new.fitted(old.as_ref())).transpose();
+        Ok((result, data.map_err(|full| Problem::refused(full.to_string()))?))
+    });
+
+    updated.await?.ok_or_else(|| {
+        Problem::busy(format!(
+            "other clients changed {path} {UPDATE_TRIES_MAX} times in a row"
+        ))
+    })
+}
+
+/// Like [`replace`], for a record that is empty while it is absent. Returns the changed record.
+///
+/// # Errors
+/// See [`replace`].
+pub async fn update<R: Record + Default>(
+    session: &impl ClusterClient,
+    mut change: impl FnMut(&mut R),
+) -> Result<R, Problem> {
+    replace(session, async |old: Option<&R>| {
+        let mut record = old.cloned().unwrap_or_default();
+        change(&mut record);
+        let is_needed = old.is_some() || record != R::default();
+        Ok((record.clone(), is_needed.then_some(record)))
+    })
+    .await
 }
 
 fn decode<T: DeserializeOwned + Default>(path: &str, found: Found) -> Observed<T> {

@@ -19,13 +19,14 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_app::repository::Repository;
 use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_http::{Authorities, Client};
+use treekeeper_model::Problem;
 use treekeeper_process::progress::NOTE;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
 };
-use treekeeper_session::{SessionOptions, ZkError};
+use treekeeper_session::SessionOptions;
 use treekeeper_status::Kind;
 use treekeeper_sync::operation::Timestamp;
 
@@ -198,7 +199,7 @@ impl Notifier {
     }
 
     /// Updates the outbox with the answered messages and the new events.
-    async fn update_outbox(&mut self, snapshot: &Snapshot) -> Result<(), ZkError> {
+    async fn update_outbox(&mut self, snapshot: &Snapshot) -> Result<(), Problem> {
         // Only the leader notifies, so a standby closes its session to the outbox in ZooKeeper.
         if !snapshot.is_leader {
             if let Some(store) = self.store.take() {

@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
+use super::record::{self, Declaration, Record};
 use super::reindex::{BreakingChange, Marks, Reindex, Reindexes};
 use super::skipped::SkippedReplicas;
 use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
@@ -324,11 +325,6 @@ fn bounded(mut paths: BTreeSet<ZnodePath>) -> BTreeSet<ZnodePath> {
 }
 
 impl FailureLog {
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the log is plain JSON"))
-    }
-
     /// Records that a step has succeeded.
     pub fn close(&mut self, step: &str) {
         for failure in &mut self.failures {
@@ -456,6 +452,18 @@ impl FollowUps {
             verb,
             why.unwrap_or_default()
         ))
+    }
+}
+
+impl Record for FailureLog {
+    const DECLARED: Declaration = record::FAILURES;
+
+    fn drop_details(&mut self) {
+        self.failures.retain(|failure| failure.is_open);
+    }
+
+    fn asks_for_more(&self, _: &FailureLog) -> bool {
+        false
     }
 }
 

@@ -12,6 +12,7 @@ pub mod lock_queue;
 pub(super) mod observed;
 pub mod pauses;
 pub(super) mod reason;
+pub mod record;
 pub mod reindex;
 pub mod rewind;
 pub mod safeguards;

@@ -10,17 +10,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::fleet_stop::FleetStop;
+use super::record::{self, Declaration, Record};
 use super::rewind::REWOUND;
 use crate::{Phrase, Reason, ZnodePath, phrase, printable};
 
 /// The znode that stores the pauses.
-pub const PAUSES_PATH: &str = "/treekeeper/pauses";
+pub const PAUSES_PATH: &str = record::PAUSES.path;
 /// The maximum number of pauses that operators can have set at once.
 pub const PAUSES_MAX: usize = 100;
 /// The maximum size of all paused paths, so that a default server still accepts the record with its stops.
 pub const PATHS_BYTES_MAX: usize = 256 << 10;
-/// The size of a record beyond which only [`BRIEF_REASON_CHARACTERS`] of each reason are kept.
-const LARGE_RECORD_BYTES: usize = 256 << 10;
+/// The length of each reason in a full record.
 const BRIEF_REASON_CHARACTERS: usize = 100;
 
 /// The end of a pause that lasts until an operator resumes, in the year 2200: every release needs a time there.
@@ -227,22 +227,6 @@ impl Pauses {
         self
     }
 
-    /// Returns the data to store. The reasons are shortened further if the record is large.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        let json = |pauses| serde_json::to_vec(pauses).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-        let whole = json(self);
-        if whole.len() <= LARGE_RECORD_BYTES {
-            return whole;
-        }
-
-        let mut brief = self.clone();
-        let of_pauses = brief.pauses.iter_mut().map(|pause| &mut pause.reason);
-        for reason in of_pauses.chain(brief.stops.iter_mut().map(|stop| &mut stop.reason)) {
-            *reason = reason.take().map(|it| it.shortened(BRIEF_REASON_CHARACTERS));
-        }
-        json(&brief)
-    }
-
     /// Returns the pauses that have not expired.
     pub fn lasting(&self, now: Timestamp) -> impl Iterator<Item = &Pause> {
         self.pauses.iter().filter(move |pause| pause.lasts(now))
@@ -412,6 +396,21 @@ fn merged(pauses: Vec<Pause>, depth: usize, newest: &Pause) -> Vec<Pause> {
     by_path.into_values().collect()
 }
 
+impl Record for Pauses {
+    const DECLARED: Declaration = record::PAUSES;
+
+    fn drop_details(&mut self) {
+        let of_pauses = self.pauses.iter_mut().map(|pause| &mut pause.reason);
+        for reason in of_pauses.chain(self.stops.iter_mut().map(|stop| &mut stop.reason)) {
+            *reason = reason.take().map(|it| it.shortened(BRIEF_REASON_CHARACTERS));
+        }
+    }
+
+    fn asks_for_more(&self, old: &Pauses) -> bool {
+        self.operator_pause_count() > old.operator_pause_count()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -550,7 +549,7 @@ mod tests {
             stops: (0..500).map(stop).collect(),
             ..Pauses::default()
         };
-        let bytes = pauses.to_bytes();
+        let bytes = pauses.clone().fitted(None).unwrap();
         assert!(bytes.len() < 500_000);
         assert_eq!(serde_json::from_slice::<Pauses>(&bytes).unwrap().stops.len(), 500);
     }

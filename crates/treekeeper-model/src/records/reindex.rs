@@ -10,10 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
+use super::record::{self, Declaration, Record};
 use crate::{Phrase, Revision, ZnodePath, phrase, printable, thousands};
 
 /// The znode of [`Reindexes`].
-pub const REINDEX_PATH: &str = "/treekeeper/follow-up-reindex";
+pub const REINDEX_PATH: &str = record::REINDEXES.path;
 
 /// The steps of a reindex in place.
 pub const HOW_TO_REINDEX: &str = "delete all documents, reload the collection, and index them again";
@@ -103,11 +104,6 @@ impl DocumentCount {
 }
 
 impl Reindexes {
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
-    }
-
     /// Records an attempt at the reload of a configset, which loads these changes, and has found these bounds for the
     /// marks of each collection. A repetition does no harm.
     pub fn note_reload(
@@ -213,4 +209,8 @@ impl Reindex {
         let name = printable(&self.collection);
         phrase!("{}: {}{}", name, progress, obstacle.unwrap_or_default())
     }
+}
+
+impl Record for Reindexes {
+    const DECLARED: Declaration = record::REINDEXES;
 }

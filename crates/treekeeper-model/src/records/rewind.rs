@@ -3,8 +3,10 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::record::{self, Declaration, Record};
+
 /// The znode of [`Rewind`].
-pub const REWIND_PATH: &str = "/treekeeper/rewind";
+pub const REWIND_PATH: &str = record::REWIND.path;
 
 /// The start of the reason of the pauses that follow a restore.
 pub const REWOUND: &str = "ZooKeeper was restored from an older copy";
@@ -49,9 +51,8 @@ impl Rewind {
     pub fn has_paused(&self) -> bool {
         self.emptied.as_ref().is_none_or(|emptied| emptied.has_paused)
     }
+}
 
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
-    }
+impl Record for Rewind {
+    const DECLARED: Declaration = record::REWIND;
 }

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::record::{self, Declaration, Record};
 use crate::{NAMED_DETAILED_MAX, OnDrift, listed, printable};
 
 /// The znode of the [`SafeguardRecord`].
@@ -170,11 +171,6 @@ impl Safeguards {
 }
 
 impl SafeguardRecord {
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
-    }
-
     /// Returns the recorded safeguards that a configuration lacks.
     pub fn lacking(&self, configured: &Safeguards) -> Vec<RecordedSafeguard> {
         let is_lacking = |recorded: &&RecordedSafeguard| !configured.covers(&recorded.safeguard);
@@ -249,6 +245,10 @@ fn include_all(ours: &[String], theirs: &[String]) -> bool {
     theirs
         .iter()
         .all(|theirs| ours.iter().any(|ours| includes(ours, theirs)))
+}
+
+impl Record for SafeguardRecord {
+    const DECLARED: Declaration = record::SAFEGUARDS;
 }
 
 #[cfg(test)]

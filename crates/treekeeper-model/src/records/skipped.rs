@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::record::{self, Declaration, Record};
 use crate::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 
 /// The znode of [`SkippedReplicas`].
-pub const SKIPPED_PATH: &str = "/treekeeper/follow-up-skipped";
+pub const SKIPPED_PATH: &str = record::SKIPPED.path;
 
 /// The node of each core, by the name of the core.
 pub type Cores = BTreeMap<String, String>;
@@ -45,11 +46,6 @@ pub struct ReplicaChanges {
 }
 
 impl SkippedReplicas {
-    /// Returns the data to store.
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
-    }
-
     /// Records the result of a reload.
     pub fn apply(&mut self, changes: &ReplicaChanges) {
         for (configset, core) in &changes.ended {
@@ -88,4 +84,8 @@ impl SkippedReplicas {
         };
         self.configsets.iter().map(sentence).collect()
     }
+}
+
+impl Record for SkippedReplicas {
+    const DECLARED: Declaration = record::SKIPPED;
 }

@@ -21,7 +21,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 pub use attempts::{DeliveryAttempts, DeliveryOutcome};
 pub use news::News;
-pub use outbox::{Content, Message, OUTBOX_PATH, Observed, Outbox, Sink, Subscription};
+pub use outbox::{Content, Message, Observed, Outbox, Sink, Subscription};
 pub use status::{CommitStatus, Progress, Until};
 pub use text::{Notification, chat_text};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::record::{self, Declaration, Record};
 use treekeeper_model::utc;
 use treekeeper_status::ClusterStatus;
 use treekeeper_sync::operation::Timestamp;
@@ -13,9 +14,7 @@ use super::news::NotifiedState;
 use super::status::statuses;
 use super::{CommitStatus, Event, News, Part, Until, chat};
 
-/// The znode of the outbox.
-pub const OUTBOX_PATH: &str = "/treekeeper/outbox";
-/// The most queued messages; beyond that, the oldest is dropped. A full outbox is far below the size limit of a znode.
+/// The most queued messages; beyond that, the oldest is dropped.
 const MESSAGES_MAX: usize = 200;
 
 /// How long a failure waits for its rollback. With the lookup of its subjects, it is sent within ten seconds.
@@ -107,17 +106,6 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Parses an outbox. Invalid data yields an empty outbox, so ongoing states are notified again.
-    pub fn read(data: &[u8]) -> Outbox {
-        serde_json::from_slice(data).unwrap_or_default()
-    }
-
-    /// Returns the outbox as the data of its znode.
-    pub fn data(&self) -> Vec<u8> {
-        // Only maps with non-string keys could fail to serialize.
-        serde_json::to_vec(self).unwrap_or_default()
-    }
-
     /// Compares a published status with the last notified state, and queues messages for new events. `nonce` is a
     /// random string that makes their ids unique across clusters.
     pub fn observe(
@@ -172,9 +160,12 @@ impl Outbox {
         }
 
         // A full outbox drops its oldest messages.
-        let dropped = self.messages.len().saturating_sub(MESSAGES_MAX);
-        self.messages.drain(..dropped);
-        Observed::News { dropped }
+        let queued = self.messages.len();
+        self.messages.drain(..queued.saturating_sub(MESSAGES_MAX));
+        self.drop_details();
+        Observed::News {
+            dropped: queued - self.messages.len(),
+        }
     }
 
     fn message(&self, to: &str, event: &str, now: Timestamp, content: Content) -> Message {
@@ -251,5 +242,15 @@ impl Outbox {
         self.messages
             .retain(|message| sinks.contains(&message.to.as_str()));
         count - self.messages.len()
+    }
+}
+
+impl Record for Outbox {
+    const DECLARED: Declaration = record::OUTBOX;
+
+    fn drop_details(&mut self) {
+        while self.to_bytes().len() > Self::DECLARED.bytes_max && !self.messages.is_empty() {
+            self.messages.remove(0);
+        }
     }
 }

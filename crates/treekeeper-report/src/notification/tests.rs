@@ -4,6 +4,7 @@ use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode, StopNote,
 };
 use treekeeper_model::follow_up::StepFailure;
+use treekeeper_model::record::Record;
 use treekeeper_model::{ClusterVersion, DataVersion, GitFailure, Revision};
 use treekeeper_plan::Counts;
 use treekeeper_secrets::masked_reason;
@@ -145,7 +146,7 @@ fn forge(until: Until) -> Sink {
 fn said(outbox: &mut Outbox, sink: &Sink, report: &StatusInputs) -> String {
     outbox.observe(&ClusterStatus::of(report), now(), "x", std::slice::from_ref(sink));
     // The next leader reads the same outbox.
-    *outbox = Outbox::read(&outbox.data());
+    *outbox = serde_json::from_slice(&outbox.to_bytes()).unwrap();
     let mut lines = Vec::new();
     for message in outbox.waiting(&sink.name).cloned().collect::<Vec<_>>() {
         lines.push(match &message.content {
@@ -348,7 +349,6 @@ fn full_outbox_drops_the_oldest_messages() {
     assert_eq!(dropped, 2);
     assert_eq!(outbox.keep_only(&["forge"]), 198);
     assert!(outbox.waiting("people").next().is_none() && outbox.waiting("forge").next().is_some());
-    assert_eq!(Outbox::read(b"noise"), Outbox::default());
 }
 
 /// A cluster whose commands have failed at these hours.
@@ -387,7 +387,8 @@ fn failure_from_a_fast_clock_hides_no_later_failure() {
 #[test]
 fn outbox_of_0_10_0_repeats_no_failure_and_hides_none() {
     let sink = chat("people", &[Event::AfterSyncFailed]);
-    let mut outbox = Outbox::read(br#"{"said":{"step_failed":"2026-01-02T12:20:00Z"}}"#);
+    let mut outbox: Outbox =
+        serde_json::from_slice(br#"{"said":{"step_failed":"2026-01-02T12:20:00Z"}}"#).unwrap();
     let said = said(&mut outbox, &sink, &with_failed_steps(&[1, 9, 0]));
     assert!(
         said.contains("command 0") && said.matches("failed.").count() == 1,

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use memkeeper::database::CreateMode;
 use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::record::Record;
 use treekeeper_sync::intervention::Command;
 
 use super::{author, operator};

@@ -18,7 +18,7 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
-use treekeeper_model::{DataVersion, Failure, Text, Value, ZnodePath};
+use treekeeper_model::{DataVersion, Failure, Intent, Text, Value, ZnodePath};
 use treekeeper_plan::{self as plan, Plan};
 
 use self::acl_phase::{Steps, probe_ops};
@@ -168,6 +168,24 @@ impl<'a> Assembler<'a> {
         Ok(Commitment::fenced(&self.lock.candidates, plan, transactions, 1).with_acl_calls(calls))
     }
 
+    /// Refuses a list of roots that grows beyond what a request can carry.
+    fn check_roots(&self, before: &ClusterState, after: &ClusterState) -> Result<(), Failure> {
+        if before.roots == after.roots && before.orphans == after.orphans {
+            return Ok(());
+        }
+
+        let bytes_max = self.progress.limits.request_bytes_max;
+        let bytes = after.roots_bytes().len();
+        if bytes <= bytes_max || bytes <= before.roots_bytes().len() {
+            return Ok(());
+        }
+        let message =
+            format!("{ROOTS_PATH} is full: the roots and orphans need {bytes} of {bytes_max} bytes");
+        Err(Failure::new(message)
+            .with_code(Code::TOO_LARGE)
+            .with_hint("prune the orphans, or move top-level znodes below a common parent"))
+    }
+
     /// Puts a sync into one transaction if it fits, and otherwise into a marker, batches and a final one.
     fn assemble_sync(
         &self,
@@ -194,6 +212,10 @@ impl<'a> Assembler<'a> {
         let revision = deployment.versions.deployed_revision();
         let identities = self.checked.identities.as_deref();
         let finished = deployment.finished_state(state, plan, identities, self.now);
+        if deployment.policy.intent != Intent::Rollback {
+            self.check_roots(state, &finished)?;
+        }
+
         let tail: Vec<Op> = [records, deployment.rollout_ops(), self.lock.release_ops()].concat();
         let owing = self.owing(plan, "start");
         let version = Value::String(Text::from(revision.as_str()));

@@ -1,9 +1,6 @@
 //! `export`: the live tree as a tree file, as a directory of files, or as a snapshot.
 
 use std::collections::BTreeSet;
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;

@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 use treekeeper_model::cluster::LEDGER_PATH;
 use treekeeper_model::history::{Entry, HISTORY_PATH};
+use treekeeper_model::record::Record;
 use treekeeper_promotion::Ledger;
 use treekeeper_zookeeper::{Acl, Permissions};
 

@@ -289,7 +289,9 @@ fn indexes(located: Vec<BackupIndexEntry>, part_bytes: usize) -> impl Iterator<I
 }
 
 /// Returns the stored parts to delete so that the `new` parts fit: entire backups, oldest first. Returns `None` if the
-/// new parts cannot be stored without deleting a `kept` backup.
+/// new parts cannot be stored without deleting a `kept` backup, of which the first is the one being written.
+///
+/// A store that exceeds `bytes_max` already was filled under a higher limit, so nothing is evicted for size.
 pub fn evicted(
     stored: &BTreeSet<PartName>,
     new: &[Part],
@@ -299,13 +301,26 @@ pub fn evicted(
     let all = || stored.iter().chain(new.iter().map(|part| &part.name));
     let mut bytes: usize = all().map(|name| name.bytes).sum();
     let mut count: usize = all().count();
+    let is_own = |name: &&PartName| kept.first() == Some(&Some(name.number));
+    let earlier: usize = stored
+        .iter()
+        .filter(|name| !is_own(name))
+        .map(|name| name.bytes)
+        .sum();
+    let is_overfull = earlier > bytes_max;
+    if is_overfull {
+        bytes -= earlier;
+    }
+
     let mut evicted: Vec<PartName> = Vec::new();
     for name in stored.iter().filter(|name| !kept.contains(&Some(name.number))) {
         let is_begun = evicted.last().is_some_and(|last| last.number == name.number);
         if !is_begun && bytes <= bytes_max && count <= PARTS_MAX {
             break;
         }
-        bytes -= name.bytes;
+        if !is_overfull {
+            bytes -= name.bytes;
+        }
         count -= 1;
         evicted.push(*name);
     }
@@ -428,7 +443,9 @@ mod tests {
         };
         assert_eq!(numbers(4, 4 * size), Some(vec![]));
         assert_eq!(numbers(4, 4 * size - 1), Some(vec![1; 4]));
-        assert_eq!(numbers(4, size).map(|it| it.len()), Some(12));
+        assert_eq!(numbers(4, 3 * size), Some(vec![1; 4]));
+        // The store was filled under a higher limit.
+        assert_eq!(numbers(4, size), Some(vec![]));
         assert_eq!(numbers(4, size - 1), None);
         assert_eq!(numbers(3, 2 * size - 1), None);
     }

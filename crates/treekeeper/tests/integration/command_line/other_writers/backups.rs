@@ -462,3 +462,16 @@ fn a_backup_near_the_size_limit_is_either_stored_or_refused() {
     }
     assert!(results.contains(&true) && results.contains(&false));
 }
+
+#[test]
+fn machine_with_a_lower_limit_evicts_nothing_from_a_larger_store() {
+    let fixture = Fixture::synced(&[("app.zk", "/app\n  n = 1\n")]);
+    fixture.session().create("/app/model", &[b'x'; 20_000]);
+    fixture.run("sync --repair").expect(0);
+
+    fixture.configure("[backup]\nbytes_max = 5000\n");
+    fixture.run("set /app n=2").expect(0);
+    fixture.configure("");
+    fixture.run("restore 2").expect(0);
+    assert_eq!(fixture.session().text("/app/model").len(), 20_000);
+}

@@ -10,6 +10,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 0
+      # A Job fails during a pause, and must not outlast it as an alarm.
+      ttlSecondsAfterFinished: 600
       template:
         metadata:
           labels: {app.kubernetes.io/name: treekeeper-sync}
@@ -44,6 +46,17 @@ spec:
                 - {name: ssh, mountPath: /var/lib/treekeeper/.ssh, readOnly: true}
           volumes:
             - name: state
-              emptyDir: {}
+              persistentVolumeClaim: {claimName: treekeeper-sync}
             - name: ssh
               secret: {secretName: treekeeper-ssh, defaultMode: 0440}
+---
+# Holds the mirror, and the last generation of the cluster, by which a run notices a restore of ZooKeeper.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: treekeeper-sync
+  labels: {app.kubernetes.io/name: treekeeper-sync}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 1Gi}

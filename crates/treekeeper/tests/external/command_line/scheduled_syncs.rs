@@ -21,7 +21,7 @@ fn timer_and_cron_job_roll_back_an_unhealthy_commit_and_fail() {
     for arguments in [units::start_arguments("sync"), cron_job_arguments()] {
         let fixture = Fixture::new();
         fixture.configure(&fixture.health("1s", "rollback"));
-        // Each pod of the CronJob starts without a mirror.
+        // The verdicts are in the cluster, so they outlast a lost volume.
         let run = |mirror: &str| {
             fixture
                 .run(&format!("{arguments} --tree-directory {mirror}"))
@@ -67,4 +67,15 @@ fn timer_deploys_nothing_during_a_pause_and_does_not_fail() {
     fixture.push(3);
     assert!(is_success_for_the_timer(fixture.run(&command).expect(10).status));
     assert_eq!(fixture.version(), deployed);
+}
+
+#[test]
+fn cron_job_keeps_its_state_between_runs() {
+    let objects = manifests::documents_in(&root().join("contrib/kubernetes/sync.yaml"));
+    let state = &manifests::pod(&objects[0]).unwrap()["spec"]["volumes"][0];
+    assert_eq!(objects[1]["kind"], "PersistentVolumeClaim");
+    assert_eq!(
+        state["persistentVolumeClaim"]["claimName"],
+        objects[1]["metadata"]["name"]
+    );
 }

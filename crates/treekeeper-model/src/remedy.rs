@@ -128,6 +128,8 @@ pub enum LiftBlocker {
     MaskedAcl,
     /// The earlier ACL of a new znode cannot be read.
     ForgottenAcl,
+    /// New data at this path, which was closed, need a rule.
+    ReusedPath(ZnodePath),
     /// The ACLs of deleted znodes cannot be saved.
     AclStore,
     /// An ACL rule needs a wider scope in the machine configuration.

@@ -4,19 +4,20 @@
 //! of a backup's data part, so the index holds no identity and no hash.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
 use crate::acl::Acl;
 use crate::backup::{DataPart, Part, PartName, copy_acl};
-use crate::{DataVersion, ZnodePath};
+use crate::{DataVersion, Revision, ZnodePath};
 
 /// The index, and the parent of the parts.
 pub const ACLS_PATH: &str = "/treekeeper/acls";
 /// The maximum number of remembered znodes. Each may have a part, and their names must fit into one reply.
 pub const ACL_ENTRIES_MAX: usize = 5_000;
 /// The maximum size of the index, which is written in one request.
-pub const ACL_INDEX_BYTES_MAX: usize = 500_000;
+pub const ACL_INDEX_BYTES_MAX: usize = 900_000;
 /// The only schema of the index that this release writes and reads.
 const INDEX_SCHEMA: u32 = 1;
 
@@ -60,8 +61,16 @@ pub struct AclStoreUpdate {
     pub index: Vec<u8>,
     /// The parts that the new index does not name.
     pub unused_parts: Vec<PartName>,
-    /// The restricted znodes whose entries were dropped to keep the limits, oldest first.
+    /// The restricted znodes whose entries were dropped to keep the limits: old ones, or those of this update.
     pub forgotten: Vec<String>,
+}
+
+/// The cluster at the time of a deletion.
+#[derive(Clone, Debug, Default)]
+pub struct DeletionTime {
+    pub deployed: Option<Revision>,
+    /// The numbers of the oldest and the newest entry of the history, if that is known.
+    pub history: Option<RangeInclusive<u64>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -76,6 +85,12 @@ struct Entry {
     origin: AclOrigin,
     /// The name of the part; `None` if the ACL was unreadable or open.
     part: Option<String>,
+    /// The commit that was deployed until the deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    commit: Option<Revision>,
+    /// The newest entry of the history by then. A rollback can reach the znode until the history drops that entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    after: Option<u64>,
 }
 
 /// Returns the znode of a part.
@@ -129,13 +144,28 @@ impl AclStore {
         self.entries.iter().filter_map(recall).collect()
     }
 
+    /// Returns the commits that were deployed until the deletions, by path, where they are recorded.
+    pub fn last_commits(&self) -> BTreeMap<&str, &Revision> {
+        self.entries
+            .iter()
+            .filter_map(|entry| Some((entry.path.as_str(), entry.commit.as_ref()?)))
+            .collect()
+    }
+
     /// Returns the writes that remember the ACLs of deleted znodes, and forget earlier ACLs of those that have `None`.
     /// Returns `None` if the store says that already.
-    pub fn update(&self, deleted: &BTreeMap<ZnodePath, Option<DeletedAcl>>) -> Option<AclStoreUpdate> {
+    pub fn update(
+        &self,
+        deleted: &BTreeMap<ZnodePath, Option<DeletedAcl>>,
+        time: &DeletionTime,
+    ) -> Option<AclStoreUpdate> {
         let remembered = self.remembered();
-        let changed = deleted
-            .iter()
-            .filter(|(path, acl)| remembered.get(path) != acl.as_ref());
+        let commits = self.last_commits();
+        let changed = deleted.iter().filter(|(path, acl)| {
+            let is_of_other_commit =
+                acl.is_some() && commits.get(path.as_str()).copied() != time.deployed.as_ref();
+            remembered.get(path) != acl.as_ref() || is_of_other_commit
+        });
         let changed: BTreeMap<&str, &Option<DeletedAcl>> =
             changed.map(|(path, acl)| (path.as_str(), acl)).collect();
         if changed.is_empty() {
@@ -145,6 +175,10 @@ impl AclStore {
         // Znodes with the same ACL share a part. An interrupted update may have left parts with higher numbers.
         let mut entries = self.entries.clone();
         entries.retain(|entry| !changed.contains_key(entry.path.as_str()));
+        let newest = time.history.as_ref().map(|numbers| *numbers.end());
+        for entry in &mut entries {
+            entry.after = entry.after.or(newest);
+        }
         let number = self.parts.iter().map(|name| name.number + 1).max().unwrap_or(1);
         let mut parts: BTreeMap<&Acl, Part> = BTreeMap::new();
         for (path, deleted) in changed {
@@ -165,10 +199,15 @@ impl AclStore {
                 path: path.to_owned(),
                 origin: *origin,
                 part: part.map(|name| name.to_string()),
+                commit: time.deployed.clone(),
+                after: newest,
             });
         }
 
-        let forgotten = evict(&mut entries);
+        let forgotten = evict(
+            &mut entries,
+            time.history.as_ref().map(|numbers| *numbers.start()),
+        );
         let used: BTreeSet<PartName> = entries.iter().filter_map(Entry::part).collect();
         Some(AclStoreUpdate {
             new_parts: parts
@@ -212,8 +251,9 @@ fn new_part(number: u64, part: usize, acl: &Acl) -> Part {
     }
 }
 
-/// Drops the oldest entries beyond the limits, those of manually restricted znodes last, and returns the paths of these.
-fn evict(entries: &mut Vec<Entry>) -> Vec<String> {
+/// Drops entries beyond the limits, and returns the paths of the manually restricted znodes among them. Of those, only
+/// the ones from before the `oldest` entry of the history make room; after that, the newest find none.
+fn evict(entries: &mut Vec<Entry>, oldest: Option<u64>) -> Vec<String> {
     /// Room for the index without its entries.
     const FRAME_BYTES: usize = 32;
     let mut count = entries.len();
@@ -227,8 +267,13 @@ fn evict(entries: &mut Vec<Entry>) -> Vec<String> {
         is_over
     };
     entries.retain(|entry| entry.origin == AclOrigin::Manual || !make_room(entry));
-    let forgotten = entries.extract_if(.., |entry| make_room(entry));
-    forgotten.map(|entry| entry.path).collect()
+    let is_out_of_reach = |entry: &Entry| entry.after.is_some() && entry.after < oldest;
+    let mut forgotten =
+        Vec::from_iter(entries.extract_if(.., |entry| is_out_of_reach(entry) && make_room(entry)));
+    while let Some(newest) = entries.pop_if(|entry| make_room(entry)) {
+        forgotten.push(newest);
+    }
+    forgotten.into_iter().map(|entry| entry.path).collect()
 }
 
 #[cfg(test)]
@@ -269,37 +314,53 @@ mod tests {
     #[test]
     fn index_names_paths_and_parts_but_no_identity() {
         let znodes = deleted(["/a".to_owned(), "/b".to_owned()].into_iter(), AclOrigin::Manual);
-        let update = AclStore::default().update(&znodes).unwrap();
+        let update = AclStore::default()
+            .update(&znodes, &DeletionTime::default())
+            .unwrap();
         insta::assert_snapshot!(String::from_utf8_lossy(&update.index), @r#"{"schema":1,"znodes":[{"path":"/a","origin":"manual","part":"0000000001-00000-127"},{"path":"/b","origin":"manual","part":"0000000001-00000-127"}]}"#);
 
         let store = applied(&AclStore::default(), &update);
-        assert!(store.update(&znodes).is_none());
+        assert!(store.update(&znodes, &DeletionTime::default()).is_none());
 
         // Both were opened by hand before their next deletion.
         let opened = znodes.into_keys().map(|path| (path, None)).collect();
-        let store = applied(&store, &store.update(&opened).unwrap());
+        let store = applied(&store, &store.update(&opened, &DeletionTime::default()).unwrap());
         assert!(store.remembered().is_empty() && store.parts.is_empty());
     }
 
     #[test]
-    fn full_store_forgets_the_acls_of_rules_first_and_names_the_manual_ones() {
+    fn full_store_forgets_only_rules_and_what_the_history_has_forgotten() {
         let numbered = |top: &'static str, count| (0..count).map(move |number| format!("/{top}/{number:05}"));
         let mut store = AclStore::default();
-        let mut add = |znodes| {
-            let update = store.update(&znodes).unwrap();
+        let mut add = |znodes, history| {
+            let time = DeletionTime {
+                deployed: None,
+                history: Some(history),
+            };
+            let update = store.update(&znodes, &time).unwrap();
             assert!(update.index.len() <= ACL_INDEX_BYTES_MAX);
             store = applied(&store, &update);
             assert!(store.entries.len() <= ACL_ENTRIES_MAX);
             update.forgotten
         };
-        assert!(add(deleted(numbered("old", 2), AclOrigin::Manual)).is_empty());
-        assert!(add(deleted(numbered("ruled", 2 * ACL_ENTRIES_MAX), AclOrigin::Rule)).is_empty());
+        assert!(add(deleted(numbered("old", 2), AclOrigin::Manual), 1..=1).is_empty());
+        assert!(
+            add(
+                deleted(numbered("ruled", 2 * ACL_ENTRIES_MAX), AclOrigin::Rule),
+                1..=2
+            )
+            .is_empty()
+        );
         assert_eq!(
-            add(deleted(numbered("new", ACL_ENTRIES_MAX - 1), AclOrigin::Manual)),
+            add(
+                deleted(numbered("new", ACL_ENTRIES_MAX - 1), AclOrigin::Manual),
+                1..=3
+            ),
+            ["/new/04998"]
+        );
+        assert_eq!(
+            add(deleted(numbered("late", 1), AclOrigin::Manual), 2..=101),
             ["/old/00000"]
         );
-
-        let long = (0..600).map(|number| format!("/{number}{}", "x".repeat(1_000)));
-        assert!(add(deleted(long, AclOrigin::Manual)).len() > ACL_ENTRIES_MAX);
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::acl::{ALL, Acl, CREATE, READ};
+use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, READ};
 use treekeeper_model::deleted_acls::{AclOrigin, DeletedAcl};
 use treekeeper_model::{ZnodePath, json_object};
 
@@ -18,6 +18,8 @@ use crate::Change;
 enum Source {
     /// Its earlier ACL; `None` if that cannot be read.
     Remembered(Option<Acl>),
+    /// The earlier ACL of other data at its path, which only limits the readers.
+    Reused(Acl),
     Rule(Arc<Acl>),
     /// The parent's ACL, which this plan has chosen or must keep.
     Parent(Arc<Acl>),
@@ -67,6 +69,7 @@ impl AclCheck<'_> {
                     returned.insert(path.clone());
                     self.returning(path, acl, is_parent, verdict)
                 }
+                Source::Reused(earlier) => self.reusing(change, &earlier, &without_rules, verdict),
                 Source::Rule(acl) => self.ruled(path, &acl, &without_rules, parents, verdict),
                 Source::Parent(acl) => {
                     if path.parent().is_some_and(|parent| returned.contains(&parent)) {
@@ -109,7 +112,15 @@ impl AclCheck<'_> {
         if let Some(earlier) = self.creation.remembered.get(path)
             && self.prefers(path, earlier, rule.map(AsRef::as_ref), without_rules)
         {
-            return Source::Remembered(earlier.acl.clone());
+            match &earlier.acl {
+                Some(acl) if self.creation.reused.contains(path) => {
+                    return rule.map_or_else(
+                        || Source::Reused(acl.clone()),
+                        |rule| Source::Rule(Arc::clone(rule)),
+                    );
+                }
+                acl => return Source::Remembered(acl.clone()),
+            }
         }
 
         let parent = path.parent().unwrap_or_else(ZnodePath::root);
@@ -213,6 +224,30 @@ impl AclCheck<'_> {
             return self.substitute(path, &acl, AclFault::LocksOut(path.clone(), CREATE), verdict);
         }
         Some(Arc::new(acl))
+    }
+
+    /// Returns the ACL of new data at a path that had an ACL of its own: the usual one, unless that adds a reader.
+    fn reusing(
+        &self,
+        change: &Change,
+        earlier: &Acl,
+        usual: &Arc<Acl>,
+        verdict: &mut AclVerdict,
+    ) -> Option<Arc<Acl>> {
+        let known = self.creation.known;
+        let (earlier, usual) = (
+            earlier.completed(known),
+            usual.completed(known).naming_creator(self.creation.ours),
+        );
+        if usual.beyond(&earlier).having(READ | ADMIN).0.is_empty() {
+            return self.inheriting(change, &usual, verdict).or(Some(Arc::new(usual)));
+        }
+
+        let common = usual.intersect(&earlier).writable().admitting(self.session);
+        if self.creation.can_add_rule || common.0.is_empty() {
+            verdict.faults.push(AclFault::Reused(change.path().clone()));
+        }
+        Some(Arc::new(common))
     }
 
     /// Returns the ACL of a znode that gets its rule's.

@@ -26,6 +26,12 @@ pub enum AclFault {
         printable(_0.as_str())
     )]
     Forgotten(ZnodePath),
+    /// Other data come to a path that was closed, and would have more readers.
+    #[error(
+        "{} had an ACL of its own before its deletion, and its new data would have more readers",
+        printable(_0.as_str())
+    )]
+    Reused(ZnodePath),
     /// The manual ACLs of deleted znodes cannot be remembered.
     #[error(
         "the ACL of {} cannot be saved in {ACLS_PATH} before the deletion: {}",
@@ -106,7 +112,10 @@ impl AclFault {
     /// Returns the code that `explain` documents.
     pub fn code(&self) -> Code {
         match self {
-            AclFault::UnknownPrincipal(_) | AclFault::OutOfScope(_) | AclFault::Widens(..) => Code::ACL_RULE,
+            AclFault::UnknownPrincipal(_)
+            | AclFault::OutOfScope(_)
+            | AclFault::Widens(..)
+            | AclFault::Reused(_) => Code::ACL_RULE,
             AclFault::LocksOut(..)
             | AclFault::NotAdmin(_)
             | AclFault::DropsIdentities(_)
@@ -129,6 +138,7 @@ impl AclFault {
             AclFault::OutOfScope(_) | AclFault::Widens(..) => LiftBlocker::AclScope,
             AclFault::Masked(..) => LiftBlocker::MaskedAcl,
             AclFault::Forgotten(_) => LiftBlocker::ForgottenAcl,
+            AclFault::Reused(path) => LiftBlocker::ReusedPath(path.clone()),
             AclFault::Unsaved { .. } => LiftBlocker::AclStore,
             AclFault::LocksOut(..) => LiftBlocker::Lockout,
             AclFault::NotAdmin(_) => LiftBlocker::Admin,

@@ -49,6 +49,10 @@ pub struct AclCheck<'a> {
 pub struct Creation<'a> {
     /// The ACLs of deleted znodes.
     pub remembered: &'a BTreeMap<ZnodePath, DeletedAcl>,
+    /// Those among them that now get other data than git last had there.
+    pub reused: &'a BTreeSet<ZnodePath>,
+    /// Whether the plan is of a commit that could still get a rule, unlike an edit or a repair.
+    pub can_add_rule: bool,
     /// The znodes that get their ACLs from the backup that is being restored.
     pub restored: &'a BTreeSet<&'a ZnodePath>,
     /// The identities whose digests can replace masked ones.
@@ -328,7 +332,8 @@ impl AclCheck<'_> {
     fn refusal_of_change(&self, change: &AclChange, is_written: bool) -> Option<AclFault> {
         let path = &change.path;
         let old = &change.old.acl;
-        if old.granted_to(self.session) & ADMIN == 0 {
+        // ZooKeeper masks digests only for a client without ADMIN, whatever an entry with our user name grants.
+        if old.is_masked() || old.granted_to(self.session) & ADMIN == 0 {
             return Some(AclFault::NotAdmin(path.clone()));
         }
         // Decrypted data outlive their file in an orphan.

@@ -4,7 +4,7 @@ use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
 use treekeeper_model::pauses::{Hold, PAUSES_PATH};
 use treekeeper_model::protect::ProtectedBy;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Revision, ZnodePath, printable, shell_word};
+use treekeeper_model::{Revision, ZnodePath, printable, quoted, shell_word};
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
@@ -112,6 +112,11 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Veto => "fix the problem that the command reports, or change [[before_sync]] in the \
              machine configuration"
             .into(),
+        LiftBlocker::ReusedPath(path) => format!(
+            "choose its readers in treekeeper.toml: add an [[acl.rule]] with `paths = [{}]` and \
+             `grant = {{ self = \"cdrwa\" }}`, and grant `r` to each reader",
+            quoted(&format!("{path}/**"))
+        ),
         LiftBlocker::Replaceable
         | LiftBlocker::ImportIdentity
         | LiftBlocker::ImportTarget

@@ -22,6 +22,7 @@ use super::deleted_acls::{AclWrites, Deletions, read_lineage, remembered};
 use super::restored_acls::{
     check_restrictions, closed_parents, keep_secrets_closed, known_identities, open_parents, overwritten,
 };
+use super::reused_paths;
 use crate::gate::{Blocker, Policy};
 use crate::operation::evaluate::Deployment;
 use crate::operation::read::Reading;
@@ -57,6 +58,8 @@ struct AclPlanner<'a> {
     dropped: Vec<String>,
     /// The earlier ACLs of the znodes that the plan creates, and of their ancestors.
     remembered: BTreeMap<ZnodePath, DeletedAcl>,
+    /// See [`Creation::reused`].
+    reused: BTreeSet<ZnodePath>,
     /// The ACL of each rule.
     resolved: Option<Vec<Arc<Acl>>>,
     faults: Vec<AclFault>,
@@ -82,6 +85,12 @@ pub(crate) async fn check(
 ) -> Result<AclOutcome, End> {
     let operation = reading.operation;
     let lineage = read_lineage(run, operation, &reading.cluster, plan).await?;
+    let remembered = remembered(plan, &lineage, deployment);
+    let mut reused = BTreeSet::new();
+    if reading.policy.intent != Intent::Rollback && operation.restored().is_none() && !remembered.is_empty() {
+        reused = reused_paths::find(run, deployment, plan, &lineage, &remembered).await?;
+    }
+
     let mut planner = AclPlanner {
         operation,
         policy: &reading.policy,
@@ -95,7 +104,8 @@ pub(crate) async fn check(
         own: Vec::new(),
         ours: Vec::new(),
         dropped: Vec::new(),
-        remembered: remembered(plan, &lineage, deployment),
+        remembered,
+        reused,
         resolved: None,
         faults: Vec::new(),
     };
@@ -119,6 +129,7 @@ pub(crate) async fn check(
     let deletions = Deletions {
         operation,
         lineage: &lineage,
+        cluster: &reading.cluster,
         rules: deployed.map_or(&[], |it| &it.acl_rules),
         own: &planner.own,
     };
@@ -527,6 +538,8 @@ impl AclPlanner<'_> {
             secret_names: &self.operation.context.secrets,
             creation: Creation {
                 remembered: &self.remembered,
+                reused: &self.reused,
+                can_add_rule: self.desired.is_some() && self.policy.intent == Intent::Deploy,
                 restored: &restored,
                 known: &known,
                 ours: &self.ours,

@@ -8,7 +8,7 @@ use treekeeper_model::backup::Part;
 use treekeeper_model::cluster::{ClusterReading, OWN_PATH};
 use treekeeper_model::deleted_acls::{
     ACL_ENTRIES_MAX, ACL_INDEX_BYTES_MAX, ACLS_PATH, AclOrigin, AclStore, AclStoreUpdate, DeletedAcl,
-    part_path,
+    DeletionTime, part_path,
 };
 use treekeeper_model::{DataVersion, NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_plan::acls::{AclFault, FoundAcl};
@@ -30,6 +30,7 @@ pub struct AclWrites {
 pub(crate) struct Deletions<'a> {
     pub operation: &'a Operation,
     pub lineage: &'a AclLineage,
+    pub cluster: &'a ClusterReading,
     /// The rules of the deployed commit.
     pub rules: &'a [AclRule],
     /// The identities of `self`.
@@ -135,7 +136,12 @@ impl Deletions<'_> {
             (Ok(_), Some(why)) => return self.without_saving(&manual, why, receipt),
             (Ok(store), None) => store,
         };
-        let Some(update) = store.update(&acls) else {
+        let history = self.cluster.history.as_ref();
+        let time = DeletionTime {
+            deployed: self.cluster.current(),
+            history: history.and_then(|numbers| Some(*numbers.first()?..=*numbers.last()?)),
+        };
+        let Some(update) = store.update(&acls, &time) else {
             return Ok(AclWrites::default());
         };
 

@@ -20,6 +20,7 @@ mod newlines;
 mod owned;
 mod restore;
 mod restored_acls;
+mod reused_paths;
 mod saved;
 mod shared_json;
 mod undone;

@@ -468,3 +468,20 @@ fn rollback_returns_an_open_child_of_a_closed_parent_by_its_rule() {
     fixture.transcript("rollback 1", 0);
     assert_eq!(acl_for(&fixture, "ci", "/shop/pool"), "anyone:cdrwa");
 }
+
+#[test]
+fn other_data_at_a_closed_path_needs_a_rule_and_never_gets_the_old_acl() {
+    for tree in [
+        WITH_KEY.replace("value = 1", "value = 2"),
+        format!("{WITH_KEY}    /new\n"),
+    ] {
+        let fixture = deleted(CLOSED, "", "");
+        fixture.commit_with_settings("third", &tree, "");
+        let refusal = fixture.transcript("sync", 3);
+        assert!(refusal.contains(r#"paths = ["/shop/signing/**"]"#), "{refusal}");
+
+        fixture.commit_with_settings("fourth", &tree, &rule("/shop/signing/**", "self = 'cdrwa'"));
+        fixture.transcript("sync", 0);
+        assert_eq!(acl_for(&fixture, "keeper", "/shop/signing"), "keeper:cdrwa");
+    }
+}

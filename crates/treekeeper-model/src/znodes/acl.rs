@@ -263,15 +263,25 @@ impl Acl {
     pub fn is_same_as(&self, other: &Acl) -> bool {
         let is_masked = self.is_masked() || other.is_masked();
         let plain = |acl: &Acl| {
-            Acl::of_grants(acl.grants().map(|(identity, permissions)| {
-                if is_masked {
-                    (Identity::of_label(&identity.label()), permissions)
-                } else {
-                    (identity, permissions)
+            let mut entries = acl.distinct();
+            if is_masked {
+                for entry in &mut entries {
+                    *entry = AclEntry::new(Identity::of_label(&entry.identity().label()), entry.permissions);
                 }
-            }))
+                entries.sort();
+            }
+            entries
         };
+
         self == other || plain(self) == plain(other)
+    }
+
+    /// Returns one entry for each identity, in a fixed order. Two masked digests of one user are two identities.
+    fn distinct(&self) -> Vec<AclEntry> {
+        let (mut entries, visible): (Vec<_>, Vec<_>) = self.0.iter().cloned().partition(AclEntry::is_masked);
+        entries.extend(Acl::of_grants(Acl(visible).grants()).0);
+        entries.sort();
+        entries
     }
 
     /// Returns whether this ACL is that of a rule. An undefined principal stands for any identities other than anyone
@@ -288,8 +298,7 @@ impl Acl {
                     .iter()
                     .any(|it| it.identity().label() == entry.identity().label())
         };
-        let (named, others): (Vec<_>, Vec<_>) =
-            Acl::of_grants(self.grants()).0.into_iter().partition(is_named);
+        let (named, others): (Vec<_>, Vec<_>) = self.distinct().into_iter().partition(is_named);
         let permissions = |entries: &[AclEntry]| BTreeSet::from_iter(entries.iter().map(|it| it.permissions));
         permissions(&others) == permissions(&undefined) && Acl(named).is_same_as(&Acl(defined))
     }
@@ -372,11 +381,7 @@ impl Acl {
 
     /// Returns the entries in the form `digest:solr:r`, sorted and safe to print.
     pub fn labels(&self) -> Vec<String> {
-        Acl::of_grants(self.grants())
-            .0
-            .iter()
-            .map(AclEntry::label)
-            .collect()
+        self.distinct().iter().map(AclEntry::label).collect()
     }
 
     /// Returns the permissions that an anonymous client has, or can give itself.
@@ -415,12 +420,16 @@ impl Acl {
                 let is_meant = |candidate: &&Identity| {
                     candidate.label() == identity.label() && !candidate.id.ends_with(MASKED_HASH)
                 };
-                grants.extend(
-                    known
-                        .iter()
-                        .filter(is_meant)
-                        .map(|candidate| (candidate.clone(), entry.permissions)),
-                );
+                let meant: BTreeSet<&Identity> = known.iter().filter(is_meant).collect();
+
+                // A known digest cannot stand for two passwords of its user.
+                if meant.len() >= self.0.iter().filter(|it| it.identity() == identity).count() {
+                    grants.extend(
+                        meant
+                            .into_iter()
+                            .map(|candidate| (candidate.clone(), entry.permissions)),
+                    );
+                }
             } else {
                 grants.push((identity, entry.permissions));
             }

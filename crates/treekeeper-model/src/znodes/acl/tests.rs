@@ -91,3 +91,16 @@ fn entries_only_the_server_can_evaluate_count_as_possibly_granted() {
         "r"
     );
 }
+
+#[test]
+fn two_masked_digests_of_one_user_are_two_entries() {
+    let rotating = acl("digest:a:x:r digest:a:x:r");
+    assert_eq!(rotating.labels(), ["digest:a:r", "digest:a:r"]);
+    assert!(!rotating.satisfies(&acl("digest:a:new=:r")));
+    assert!(rotating.satisfies(&acl("digest:a:new=:r digest:a:old=:r")));
+    assert!(
+        !rotating
+            .completed(&[Identity::new("digest", "a:new=")])
+            .is_complete()
+    );
+}

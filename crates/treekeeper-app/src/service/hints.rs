@@ -11,7 +11,7 @@ use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::safe_steps::push_fix;
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
-use super::{ClusterService, Run, blocking};
+use super::{ClusterService, Run};
 
 impl ClusterService {
     /// Adds the operator's options to a receipt, and the next steps if it was refused or its commit has failed.
@@ -131,14 +131,8 @@ impl ClusterService {
             || Box::pin(self.incident(run))
                 .await
                 .is_some_and(|status| status.failed_tree().is_none());
-        let mut is_branch_ahead = false;
-        if let (Ok(repository), Some(deployed)) = (self.repository(), receipt.revision.clone()) {
-            let mut source = repository.source(None);
-            let lead = blocking(move || Ok(source.ahead(&deployed)?)).await;
-            is_branch_ahead = lead.ok().flatten().is_some_and(|lead| lead.commits > 0);
-        }
         let repair = if is_sound { repair } else { None };
-        let steps = next::for_drift(&receipt.ignorable, repair, is_branch_ahead);
+        let steps = next::for_drift(&receipt.ignorable, repair);
         receipt.next_steps = Some(steps);
     }
 

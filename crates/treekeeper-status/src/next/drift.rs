@@ -15,8 +15,8 @@ pub(super) const OVERWRITES: &str = "overwrites data that is not in git (with a 
 
 /// Returns the steps for drift that is on the screen: to keep it, to leave `subtrees` to an application, and to
 /// revert it if `repair` would be accepted.
-pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
-    let mut steps = vec![safe_steps::capture(&[], is_branch_ahead)];
+pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>) -> Vec<Step> {
+    let mut steps = vec![safe_steps::capture(&[])];
     steps.extend(leave_to_application(subtrees));
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);

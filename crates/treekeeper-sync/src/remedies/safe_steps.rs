@@ -30,11 +30,11 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Restored => return after_restore(command),
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
-        LiftBlocker::Drift => return vec![show_drift(), capture(&[], true)],
+        LiftBlocker::Drift => return vec![show_drift(), capture(&[])],
         LiftBlocker::Conflict(paths) => {
             // `diff` would miss a conflict in a mount that is not deployed yet.
             let compare = Step::inspect("compare git with the live values", Subject::Plan);
-            return vec![compare, capture(paths, true)];
+            return vec![compare, capture(paths)];
         }
         LiftBlocker::FailedCommit => return vec![push_fix()],
         LiftBlocker::Rejected(commit) => {
@@ -207,24 +207,19 @@ pub fn show_drift() -> Step {
     Step::inspect("see what was changed outside git", Subject::Drift)
 }
 
-/// Returns the step that keeps drift, at these conflicts or everywhere.
+/// Returns the step that keeps the drift everywhere, or at these conflicts.
 ///
-/// If the branch `is_ahead`, it may edit the same znodes, which a plain capture refuses.
-pub fn capture(conflicts: &[ZnodePath], is_ahead: bool) -> Step {
-    let named = if conflicts.len() > CONFLICTS_NAMED_MAX {
-        &[]
-    } else {
-        conflicts
-    };
+/// It discards edits only of the znodes that it names.
+pub fn capture(conflicts: &[ZnodePath]) -> Step {
     let keep = Step::new(
         StepKind::Decide,
         "to keep the live values, capture them in a clone and commit",
     );
-    if !is_ahead {
+    if conflicts.is_empty() || conflicts.len() > CONFLICTS_NAMED_MAX {
         return keep.by(StepAction::CaptureDrift);
     }
     keep.which("discards your undeployed edits of those znodes")
-        .by(StepAction::Capture(named.to_vec()))
+        .by(StepAction::Capture(conflicts.to_vec()))
 }
 
 /// Returns the steps for a commit that has failed. No complete command deploys it again, since it would be pasted.

@@ -190,7 +190,7 @@ fn after_looking(step: &Step) -> Option<Step> {
                 ..step.clone().running(Action::Rollback(rollback))
             })
         }
-        Some(StepAction::Show(Subject::Drift)) => Some(safe_steps::capture(&[], false)),
+        Some(StepAction::Show(Subject::Drift)) => Some(safe_steps::capture(&[])),
         _ => (step.kind != StepKind::Inspect).then(|| step.clone()),
     }
 }

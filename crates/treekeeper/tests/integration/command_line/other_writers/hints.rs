@@ -64,3 +64,14 @@ fn the_overview_shows_a_conflict_as_a_diff() {
     );
     assert!(!page.contains("manual</li>"), "{page}");
 }
+
+#[test]
+fn diff_suggests_no_capture_that_discards_edits() {
+    let fixture = in_conflict();
+    fixture.run("status --fetch");
+    let hints = fixture.run("diff").expect(0).stderr;
+    assert!(
+        hints.contains("treekeeper capture") && !hints.contains("--take-live"),
+        "{hints}"
+    );
+}

@@ -15,6 +15,7 @@ use treekeeper_app::inspect::Subtree;
 use treekeeper_app::inspect::acls::known_identities;
 use treekeeper_app::inspect::trees::TreeReader;
 use treekeeper_app::settings::Settings;
+use treekeeper_config::private_file;
 use treekeeper_controller::znode_path::znode_path;
 use treekeeper_git::SETTINGS_FILE;
 use treekeeper_model::code::Code;
@@ -543,12 +544,13 @@ fn write(file: Option<&Path>, text: &str) -> Result<(), Problem> {
     let Some(file) = file else {
         return print_bytes(text.as_bytes());
     };
-    // The file may contain secrets, as the tree does.
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let written = options
-        .open(file)
-        .and_then(|mut file| file.write_all(text.as_bytes()));
+    // The text may contain secrets, so it must not keep the mode of an existing file. A device cannot be replaced.
+    let target = file.canonicalize().unwrap_or_else(|_| file.to_owned());
+    let written = if file.exists() && !target.is_file() {
+        std::fs::write(file, text)
+    } else {
+        private_file::replace(&target, text.as_bytes())
+    };
     written.map_err(|error| {
         let file = file.to_string_lossy();
         Problem::error(format!("cannot write {}: {error}", printable(&file)))

@@ -387,7 +387,8 @@ fn damaged_nested_and_huge_archives_are_unsearchable() {
         assert!(super::is_unsearchable(&archive[..(archive.len() - 10).min(520)]));
     }
     let huge = gzip(&[0; 1 << 20]).repeat(33);
-    for archive in [b"BZh9".to_vec(), gzip(&gzip(text)), huge] {
+    let appended = zip(CompressionMethod::Deflated, &[("a", text)]).repeat(2);
+    for archive in [b"BZh9".to_vec(), gzip(&gzip(text)), huge, appended] {
         assert!(super::is_unsearchable(&archive));
     }
 }

@@ -108,12 +108,25 @@ impl Unpacked {
 
     fn add_zip(&mut self, data: &[u8]) -> io::Result<()> {
         let mut archive = ZipArchive::new(Cursor::new(data))?;
+
+        // The directory hides a member whose name is repeated, and those of an archive before the last.
+        let mut hidden = memchr::memmem::find_iter(data, b"PK\x03\x04").count();
         for index in 0..archive.len() {
+            // A stored member may be an archive itself.
+            let stored = archive.by_index_raw(index).ok().and_then(|entry| {
+                let start = usize::try_from(entry.data_start()?).ok()?;
+                data.get(start..)?
+                    .get(..usize::try_from(entry.compressed_size()).ok()?)
+            });
+            let inner = memchr::memmem::find_iter(stored.unwrap_or_default(), b"PK\x03\x04").count();
+            hidden = hidden.saturating_sub(1 + inner);
+
             match archive.by_index(index) {
                 Ok(entry) => self.add(member_path(entry.name_raw()), entry),
                 Err(_) => self.is_damaged = true,
             }
         }
+        self.is_damaged |= hidden > 0;
         Ok(())
     }
 }

@@ -51,7 +51,10 @@ pub fn until(text: &str) -> Result<PauseEnd, Problem> {
     if let Ok(time) = text.parse() {
         return Ok(PauseEnd::At(time));
     }
-    parse(text).map(PauseEnd::after).map_err(|_| {
+
+    // `18:00:00` could be a time of day or a duration.
+    let duration = parse(text).ok().filter(|_| !text.contains(':'));
+    duration.map(PauseEnd::after).ok_or_else(|| {
         Problem::usage(format!("{} is not a valid time", quoted(text)))
             .with_hint("specify a time with a time zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
     })
@@ -65,6 +68,7 @@ mod tests {
     fn end_time_accepts_a_timestamp_or_a_duration() {
         let read = |text| until(text).map(|end| end.to_string());
         assert_eq!(read("2h").unwrap(), "2h");
+        assert!(read("18:00:00").is_err());
         assert_eq!(read("2026-01-02T18:00Z").unwrap(), "2026-01-02T18:00:00Z");
         assert_eq!(read("2026-01-02T18:00:00+02:00").unwrap(), "2026-01-02T16:00:00Z");
         insta::assert_snapshot!(read("tomorrow").unwrap_err(), @r#""tomorrow" is not a valid time"#);

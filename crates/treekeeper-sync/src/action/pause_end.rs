@@ -29,6 +29,11 @@ impl PauseEnd {
                 PauseEnd::At(time)
             });
         }
+        // `18:00:00` could be a time of day or a duration.
+        if text.contains(':') {
+            return None;
+        }
+
         let duration = Duration::try_from(text.parse::<SignedDuration>().ok()?).ok()?;
         (duration <= DURATION_MAX).then(|| PauseEnd::after(duration))
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use memkeeper::database::CreateMode;
 use treekeeper_model::Bump;
-use treekeeper_sync::action::Overrides;
+use treekeeper_sync::action::{Force, Overrides};
 
 use crate::actors::{self, Ask, Plain, Scene, Setting};
 use crate::checker::{Limits, Who};
@@ -97,7 +97,7 @@ async fn roll_out(scene: &Rc<Scene>, names: &[String]) {
         .push(world.draw(|random| generate::next(random, &tip)));
     let ask = Ask {
         overrides: Overrides {
-            force: true,
+            force: Force::ALL,
             adopt: true,
             allow_rewind: true,
             allow_delete: Some(1_000),

@@ -73,7 +73,7 @@ pub struct Target {
 pub fn stopped(reading: &ClusterReading, policy: &Policy, seen: Option<DataVersion>) -> Option<Blocker> {
     let node = reading.hosts_node.as_ref()?;
     let stopped = node.version == Ok(ClusterVersion::Stop);
-    let lifted = policy.overrides.force && seen == Some(node.data_version);
+    let lifted = policy.overrides.force.stop && seen == Some(node.data_version);
     (stopped && !lifted).then(|| Blocker::Stopped {
         note: reading.stop_note().map(StopNote::reported),
         since: node.modified_ms.and_then(time),
@@ -257,7 +257,7 @@ fn unconverged(
     let Ok(expected) = reading.version() else {
         return Vec::new();
     };
-    if policy.overrides.force || expected.is(target) {
+    if policy.overrides.force.hosts || expected.is(target) {
         return Vec::new();
     }
 

@@ -13,12 +13,13 @@ use decide::Decision;
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
 use treekeeper_model::code::Code;
+use treekeeper_model::pauses::Hold;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{
     ClusterVersion, Failure, Observed, RecordFault, Revision, Value, ZnodePath, printable,
 };
 
-use crate::action::Reviewed;
+use crate::action::{Action, PauseBody, ResumeBody, Reviewed};
 use crate::operation::{Depth, Op, OpFault, PREVIEW_OUTDATED};
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
@@ -38,8 +39,8 @@ pub enum Command {
         /// Whether hosts are to run it although the tree is that of another commit.
         force: bool,
     },
-    /// Ends a pause of the hosts, and never a stop.
-    EndPause,
+    /// The same, but never a stop.
+    EndPause { version: Option<String>, force: bool },
     /// Holds the hosts, and the syncs that name no commit.
     Pause { reason: Option<String> },
     /// Lifts a pin.
@@ -56,6 +57,27 @@ pub enum Command {
 }
 
 impl Command {
+    /// Returns the intervention that an action requests, if it is one.
+    pub fn of(action: &Action, reason: Option<String>) -> Option<Command> {
+        Some(match action.clone() {
+            Action::Stop => Command::Stop { reason },
+            Action::Resume(ResumeBody {
+                version,
+                force,
+                pause_only,
+            }) => {
+                if pause_only {
+                    Command::EndPause { version, force }
+                } else {
+                    Command::Resume { version, force }
+                }
+            }
+            Action::Pause(PauseBody(Hold::Hosts)) => Command::Pause { reason },
+            Action::Unpin => Command::Unpin,
+            _ => return None,
+        })
+    }
+
     fn doubt(&self) -> UnknownOutcome {
         match self {
             Command::Unpin | Command::Repin { .. } => UnknownOutcome::Pin,
@@ -158,7 +180,7 @@ pub enum Refusal {
     #[error("the cluster is stopped, and pausing would lift the stop")]
     Stopped,
     /// Only a pause was to be ended.
-    #[error("the cluster is stopped, and lifting a stop requires the admin role")]
+    #[error("the cluster is stopped, and this request may only end a pause")]
     NotOnlyPaused,
     /// There is no stop and no pause to end.
     #[error("the hosts are neither stopped nor paused: the cluster version is {0}")]
@@ -349,7 +371,7 @@ impl Intervention {
 
     fn lifts_other_hold(&self, cluster: &ClusterReading) -> bool {
         self.reviewed.as_ref().is_some_and(|reviewed| match self.command {
-            Command::Resume { .. } | Command::EndPause => !reviewed.has_hosts_hold_of(cluster),
+            Command::Resume { .. } | Command::EndPause { .. } => !reviewed.has_hosts_hold_of(cluster),
             Command::Unpin => !reviewed.has_pin_of(cluster),
             _ => false,
         })

@@ -127,7 +127,7 @@ pub(crate) async fn intervene(
 ) -> Ending {
     // Read the hosts' report of a failed deploy first, because they retry it after the resume.
     let failed = match command {
-        Command::Resume { .. } | Command::EndPause => failed_deploy(connection, cancel).await,
+        Command::Resume { .. } | Command::EndPause { .. } => failed_deploy(connection, cancel).await,
         _ => None,
     };
 

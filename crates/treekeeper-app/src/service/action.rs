@@ -205,22 +205,19 @@ impl ClusterService {
         let by = &request.by[..];
         let reason = request.reason.as_deref().map(str::to_owned);
 
-        // Only interventions continue after this match.
-        let intervention = match &request.action {
-            Action::Sync(sync) => return service.deploy(sync, run).await,
-            Action::Rollback(rollback) => return service.roll_back(rollback, run).await,
-            Action::Restore(restore) => return service.restore(restore, run).await,
-            Action::Retry(retry) => return service.retry(retry, run).await,
-            Action::Stop => Intervention::Stop { reason },
-            Action::Resume(resume) if resume.only_ends_pause() => Intervention::EndPause,
-            Action::Resume(ResumeBody { version, force, .. }) => Intervention::Resume {
-                version: version.clone(),
-                force: *force,
-            },
-            Action::Pause(PauseBody(Hold::Hosts)) => Intervention::Pause { reason },
-            Action::Unpin => Intervention::Unpin,
+        if let Some(intervention) = Intervention::of(&request.action, reason) {
+            return service
+                .intervene(intervention, request.reviewed.clone(), run)
+                .await;
+        }
+
+        match &request.action {
+            Action::Sync(sync) => service.deploy(sync, run).await,
+            Action::Rollback(rollback) => service.roll_back(rollback, run).await,
+            Action::Restore(restore) => service.restore(restore, run).await,
+            Action::Retry(retry) => service.retry(retry, run).await,
             Action::Heal(_) | Action::Abort | Action::Approve(_) | Action::Promote(_) | Action::Reject(_) => {
-                return Err(Problem::error("only a daemon or a fleet can run this action"));
+                Err(Problem::error("only a daemon or a fleet can run this action"))
             }
             // The remaining actions only write treekeeper's own znodes. After a cancellation, they get a
             // grace period to learn the outcome.
@@ -233,12 +230,9 @@ impl ClusterService {
                 {
                     memory.accept_restore();
                 }
-                return Ok(written);
+                Ok(written)
             }
-        };
-        service
-            .intervene(intervention, request.reviewed.clone(), run)
-            .await
+        }
     }
 
     /// Returns the service with the actor and the lock wait of a request.
@@ -472,6 +466,10 @@ impl ClusterService {
     ) -> Result<ActionResult, Problem> {
         // Check a named version and expand its abbreviation first, because the hosts will deploy it.
         if let Intervention::Resume {
+            version: Some(version),
+            ..
+        }
+        | Intervention::EndPause {
             version: Some(version),
             ..
         } = &mut command

@@ -131,7 +131,7 @@ pub(crate) fn stopped(
     if request.mode != Mode::Apply {
         clearance.gates.stored_stop = evidence.stop_due().map(FleetStop::reported);
     }
-    let is_lifted = request.overrides.force && evidence.written.stop != Some(StopResult::Applied);
+    let is_lifted = request.overrides.force.stop && evidence.written.stop != Some(StopResult::Applied);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop) && !is_lifted;
     if !is_stopped && clearance.gates.stored_stop.is_none() {
         return None;
@@ -139,7 +139,7 @@ pub(crate) fn stopped(
 
     // No other gate was evaluated, so a resume at this moment must not let the sync pass.
     let why = "the cluster was stopped when this sync began".to_owned();
-    clearance.overrides.force = false;
+    clearance.overrides.force.stop = false;
     clearance.gates.unrepairable = Some(why.clone());
     clearance.gates.closed = Some((why, LiftBlocker::Promotion(None)));
     Some(clearance)
@@ -184,7 +184,7 @@ fn clear(
 
     // The stage chooses the commit, and limits how many clusters take it at once.
     let mut target = target::choose(request, trigger, evidence)?;
-    if request.overrides.force
+    if request.overrides.force.stop
         && evidence
             .fleet()
             .is_some_and(|(_, member)| member.is_stopped_by_failure())
@@ -219,7 +219,7 @@ fn clear(
 
     // A forced sync must not override a stop that the operator has not seen yet.
     if written.stop == Some(StopResult::Applied) {
-        clearance.overrides.force = false;
+        clearance.overrides.force.stop = false;
     }
     // A status reports a stored stop by itself, and a preview does not apply it.
     if request.mode != Mode::Apply && trigger.chosen().is_none() {
@@ -237,7 +237,7 @@ fn clear(
                     Some(SyncTarget { commit, wait }) => wait.is_none().then_some(commit),
                     None => request.revision.as_deref().and_then(Revision::parse),
                 },
-                may_lift_stop: clearance.overrides.force || request.intent == Intent::Rollback,
+                may_lift_stop: clearance.overrides.force.stop || request.intent == Intent::Rollback,
             });
         }
     }

@@ -79,7 +79,7 @@ impl SyncRequest {
         matches!(trigger, Trigger::Command | Trigger::DaemonRequest)
             && self.mode != Mode::Plan
             && self.names_no_commit()
-            && !self.overrides.force
+            && !self.overrides.force.pause
     }
 
     /// Returns whether the request names this commit by its id.

@@ -5,6 +5,7 @@ use treekeeper_model::cluster::{ClusterReading, HostsNode, LEDGER_PATH, Meaning}
 use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault, Relation};
 use treekeeper_promotion::{Branch, Ledger, OnFailure, Stage, StageRecord, WatchRules};
+use treekeeper_sync::action::Force;
 use treekeeper_sync::gate::Target;
 
 use super::*;
@@ -185,7 +186,9 @@ fn asked(row: &str, evidence: &Evidence) -> (SyncRequest, Trigger) {
         }),
         ..SyncRequest::default()
     };
-    request.overrides.force = row.contains("--force");
+    if row.contains("--force") {
+        request.overrides.force = Force::ALL;
+    }
     if row.contains("rollback") {
         request.intent = Intent::Rollback;
     }
@@ -285,7 +288,8 @@ fn force_does_not_lift_a_newly_applied_stop() {
                 .clearance
                 .unwrap()
                 .overrides
-                .force,
+                .force
+                .stop,
             is_forced
         );
     }

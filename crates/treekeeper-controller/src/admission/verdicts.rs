@@ -24,7 +24,7 @@ pub(super) fn add_gates(
 
     // If the deployed commit has failed or was not loaded, this is the last commit that Solr has loaded.
     gates.last_loaded = ledger.loaded_before_incident().cloned();
-    if !overrides.force {
+    if !overrides.force.failed {
         // A repair must not write files again that an application has refused.
         gates.unrepairable = ledger.why_unrepairable();
     }
@@ -46,7 +46,7 @@ pub(super) fn add_gates(
             withhold_undone(&ledger, gates);
         }
         // Without stages, an operator can deploy a failed commit by forcing the sync or naming its id.
-        (_, None) if overrides.force || request.intent == Intent::Rollback => return Ok(()),
+        (_, None) if overrides.force.failed || request.intent == Intent::Rollback => return Ok(()),
         (Trigger::PullRequest, None) => withhold_failed(&ledger, gates),
         (_, None) => {
             withhold_failed(&ledger, gates);

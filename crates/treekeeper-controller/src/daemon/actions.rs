@@ -57,7 +57,7 @@ impl QueueEntry {
             .hosts_node
             .as_ref()
             .filter(|node| node.version == Ok(ClusterVersion::Stop));
-        self.request.action.overrides().force && stopped.and_then(|node| node.zxid) > Some(self.created)
+        self.request.action.overrides().force.stop && stopped.and_then(|node| node.zxid) > Some(self.created)
     }
 }
 

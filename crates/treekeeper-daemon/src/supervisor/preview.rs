@@ -331,7 +331,7 @@ impl Preview {
         match (action, hold) {
             (Action::Resume(resume), Condition::Stopped(_)) => !resume.only_ends_pause(),
             (Action::Sync(_) | Action::Rollback(_), Condition::Stopped(_)) => {
-                self.command.as_ref().is_some_and(|it| it.overrides.force)
+                self.command.as_ref().is_some_and(|it| it.overrides.force.stop)
             }
             (Action::Resume(_) | Action::Sync(_) | Action::Rollback(_), Condition::HostsPaused)
             | (Action::Unpin, Condition::Pinned(_))

@@ -19,7 +19,7 @@ const HOSTS_LISTED_MAX: usize = 10;
 
 /// The text about a pause.
 const PAUSED: &str =
-    "Paused: hosts will not deploy until `treekeeper resume`, or a sync that names its commit.";
+    "Paused: hosts will not deploy until `treekeeper resume --hosts`, or a sync that names its commit.";
 
 /// An intervention, as JSON output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -13,7 +13,7 @@ use treekeeper_model::{
 use treekeeper_plan::{DriftFingerprint, Trim};
 use treekeeper_sources::{LayerLimits, Rules, merge_at};
 use treekeeper_status::drift::Compared;
-use treekeeper_sync::action::Overrides;
+use treekeeper_sync::action::{Force, Overrides};
 use treekeeper_sync::gate::{Admission, Blocker, Policy};
 use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
 use treekeeper_treefile::{ParseLimits, parse};
@@ -153,7 +153,11 @@ fn drawn(scene: &Rc<Scene>, granted: Ask) -> Ask {
         on_drift,
         asks_server: world.below(2) == 0,
         overrides: Overrides {
-            force: granted.overrides.force || world.below(12) == 0,
+            force: if granted.overrides.force.is_set() || world.below(12) == 0 {
+                Force::ALL
+            } else {
+                Force::default()
+            },
             prune_roots: world.below(8) == 0,
             ..granted.overrides
         },
@@ -187,7 +191,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             Blocker::Stopped { .. }
             | Blocker::NotConverged { .. }
             | Blocker::UnreadHosts { .. }
-            | Blocker::Absent(_) => ask.overrides.force = true,
+            | Blocker::Absent(_) => ask.overrides.force = Force::ALL,
             Blocker::History { .. } | Blocker::Rewritten { .. } => ask.overrides.allow_rewind = true,
             Blocker::NoBackup { .. } => ask.overrides.no_backup = true,
             Blocker::TooManyDeletes(over) => allow(&mut ask.overrides, over.allowance),
@@ -246,7 +250,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
     let is_undoing = ask.admission.undoes.is_some();
     let permit = Permit {
         is_edit: false,
-        force: ask.overrides.force || is_undoing,
+        force: ask.overrides.force.is_set() || is_undoing,
         any_history: ask.overrides.allow_rewind || ask.rollback.is_some(),
         adopt: ask.overrides.adopt,
         is_rollback: ask.rollback.is_some() && !is_undoing,
@@ -259,7 +263,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         locks: locks(lock),
         is_dry: mode != Mode::Apply,
         only: None,
-        keeps: ask.on_drift == OnDrift::Keep,
+        keeps: ask.on_drift == OnDrift::Keep || (ask.rollback.is_some() && ask.on_drift == OnDrift::Refuse),
         follows: ask.follows,
         is_unguarded: ask.is_unguarded,
         held: ask.held.iter().map(ToString::to_string).collect(),

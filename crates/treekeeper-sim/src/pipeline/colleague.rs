@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use treekeeper_controller::admission::{SyncRequest, Trigger};
 use treekeeper_controller::{Connection as _, Run, Service as _, deploy, rollback};
-use treekeeper_sync::action::{Overrides, RollbackBody};
+use treekeeper_sync::action::{Force, Overrides, RollbackBody};
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 
 use crate::actors::{Fleet, Service};
@@ -23,7 +23,11 @@ pub(super) async fn sync(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
     let request = SyncRequest {
         revision: is_insistent.then(|| scene.repository.tip().revision.clone()),
         overrides: Overrides {
-            force: is_insistent,
+            force: if is_insistent {
+                Force::ALL
+            } else {
+                Force::default()
+            },
             ..Overrides::default()
         },
         ..SyncRequest::default()

@@ -6,7 +6,7 @@ use treekeeper_controller::daemon::queue;
 use treekeeper_controller::{Connection, Runtime, Service as _};
 use treekeeper_promotion::{CommitAction, Grant};
 use treekeeper_sync::action::{
-    Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
+    Action, ActionRequest, Force, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
 };
 use treekeeper_sync::intervention::Command;
 
@@ -157,7 +157,7 @@ fn sync(fleet: &Fleet, force: bool) -> Action {
     Action::Sync(SyncBody {
         revision: (scene.world.below(3) == 0).then(|| scene.repository.tip().revision.clone()),
         overrides: Overrides {
-            force,
+            force: if force { Force::ALL } else { Force::default() },
             ..Overrides::default()
         },
         commit: None,

@@ -1,7 +1,6 @@
 //! The next steps for a sync or a rollback that a gate refuses: first its causes, and then their override.
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{Deployer, Step, Subject};
 use treekeeper_sync::gate::Blocker;
@@ -133,13 +132,7 @@ impl Situation<'_> {
         }
         if attempt.is_of_other_branch {
             // A command that names its commit would not change the branch.
-            let flags = command
-                .overrides
-                .arguments()
-                .iter()
-                .map(|word| shell_word(&printable(word)))
-                .collect::<Vec<_>>()
-                .join(" ");
+            let flags = command.overrides.flags();
             let text = format!("to follow this branch from now on, sync it with `{flags}`");
             return Some(Step {
                 consequences: command.consequences.into_iter().map(str::to_owned).collect(),

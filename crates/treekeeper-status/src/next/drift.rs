@@ -19,7 +19,7 @@ pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>) -> Vec<Ste
     let mut steps = vec![safe_steps::capture(&[])];
     steps.extend(leave_to_application(subtrees));
     // Drift is no reason to lift a stop, or to write failed files again.
-    let repair = repair.filter(|repair| !repair.overrides.force);
+    let repair = repair.filter(|repair| !repair.overrides.force.is_set());
     steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
     steps
 }

@@ -3,7 +3,7 @@
 use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::action::StepKind::{self, Decide};
 use treekeeper_sync::action::{
-    Action, Deployer, DrainBody, HostBody, Override, Overrides, ResumeBody, RollbackBody, Step, Subject,
+    Action, Deployer, DrainBody, ForceCause, HostBody, ResumeBody, RollbackBody, Step, Subject,
 };
 use treekeeper_sync::gate::{Blocker, HostConvergence};
 use treekeeper_sync::remedies::safe_steps::{await_hosts, safe_steps};
@@ -20,25 +20,62 @@ impl Situation<'_> {
         }
         let has_any = |kinds: &[Kind]| kinds.iter().any(|kind| self.has(*kind));
         match condition {
-            Condition::HostsBroken(broken) => for_broken(broken),
+            Condition::HostsBroken(broken) => for_broken(broken, self.return_to_running(broken)),
             Condition::HostsAbsent(hosts) => for_absent(hosts),
             Condition::HostsHolding { commit, .. } if has_any(&[Kind::Stopped, Kind::HostsPaused]) => {
-                vec![release(StepKind::Override, commit).which("lifts the stop or the pause")]
+                vec![
+                    self.release(StepKind::Override, commit)
+                        .which("lifts the stop or the pause"),
+                ]
             }
             Condition::HostsHolding { commit, .. }
                 if self.next_commit().is_some() || has_any(&[Kind::Released, Kind::HeldBack]) =>
             {
-                vec![release(StepKind::Override, commit)]
+                vec![self.release(StepKind::Override, commit)]
             }
-            Condition::HostsHolding { commit, .. } => vec![release(Decide, commit)],
+            Condition::HostsHolding { commit, .. } => vec![self.release(Decide, commit)],
             _ if has_any(&[Kind::HostsBroken, Kind::HostsAbsent, Kind::HostsHolding]) => Vec::new(),
             _ => vec![await_hosts()],
         }
     }
+
+    /// Returns the step that lets holding hosts deploy the version of a restored copy.
+    fn release(&self, kind: StepKind, commit: &Revision) -> Step {
+        let resume = ResumeBody {
+            version: Some(commit.to_string()),
+            force: false,
+            pause_only: !self.has(Kind::Stopped),
+        };
+        Step::new(
+            kind,
+            "release the hosts with a rollback or a sync of a newer commit, or let them deploy",
+        )
+        .of(commit)
+        .running(Action::Resume(resume))
+        .which("may downgrade the hosts")
+    }
+
+    /// Returns the way to the commit that the hosts run, for a rollback's target that none of them can deploy.
+    fn return_to_running(&self, broken: &BrokenHosts) -> Option<Step> {
+        let running = broken.running.as_ref()?;
+        let force = self.rollback_overrides([ForceCause::Hosts.into()]);
+        if broken.has_running_failed {
+            let preview = Subject::Rollback(Box::new(RollbackBody::new(running.to_string(), force)));
+            let text = "if the target can no longer be deployed, preview the rollback to the hosts' commit";
+            return Some(
+                Step::inspect(text, preview)
+                    .of(running)
+                    .which("failed in this cluster"),
+            );
+        }
+
+        let text = "if the target can no longer be deployed, roll back to the hosts' commit";
+        Some(SyncCommand::new(Deployer::Rollback, running, force).step(Decide, text))
+    }
 }
 
 /// Returns the steps that repair broken hosts, or take the first of them out of service.
-fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
+fn for_broken(broken: &BrokenHosts, way_back: Option<Step>) -> Vec<Step> {
     let names = listed(&broken.failure.hosts, NAMED_MAX);
     let resume = |text| Step::new(Decide, text).running(Action::Resume(ResumeBody::default()));
     let mut steps = vec![match (broken.has_stopped, broken.enrolled.is_empty()) {
@@ -49,7 +86,7 @@ fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
         (false, _) => Step::new(Decide, format!("repair {names}, then restart the agent there")),
     }];
 
-    steps.extend(return_to_running(broken));
+    steps.extend(way_back);
     if let Some(host) = broken.enrolled.first() {
         let then = if broken.has_stopped {
             " before you resume"
@@ -63,24 +100,6 @@ fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
         steps.extend((!broken.is_listed).then(|| remove(host)));
     }
     steps
-}
-
-/// Returns the way to the commit that the hosts run, for a rollback's target that none of them can deploy.
-fn return_to_running(broken: &BrokenHosts) -> Option<Step> {
-    let running = broken.running.as_ref()?;
-    let force = Overrides::from_iter([Override::Force]);
-    if broken.has_running_failed {
-        let preview = Subject::Rollback(Box::new(RollbackBody::new(running.to_string(), force)));
-        let text = "if the target can no longer be deployed, preview the rollback to the hosts' commit";
-        return Some(
-            Step::inspect(text, preview)
-                .of(running)
-                .which("failed in this cluster"),
-        );
-    }
-
-    let text = "if the target can no longer be deployed, roll back to the hosts' commit";
-    Some(SyncCommand::new(Deployer::Rollback, running, force).step(Decide, text))
 }
 
 /// Returns the steps that end the wait for the first offline host, or else for the other unmet rules.
@@ -102,21 +121,6 @@ fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
     )];
     steps.extend((!hosts.is_listed).then(|| remove(host)));
     steps
-}
-
-/// Returns the step that lets holding hosts deploy the version of a restored copy.
-fn release(kind: StepKind, commit: &Revision) -> Step {
-    let resume = ResumeBody {
-        version: Some(commit.to_string()),
-        ..ResumeBody::default()
-    };
-    Step::new(
-        kind,
-        "release the hosts with a rollback or a sync of a newer commit, or let them deploy",
-    )
-    .of(commit)
-    .running(Action::Resume(resume))
-    .which("may downgrade the hosts")
 }
 
 fn drain(text: String, host: &str) -> Step {

@@ -146,7 +146,7 @@ impl Situation<'_> {
             .overrides
             .list()
             .iter()
-            .all(|option| *option == Override::Force);
+            .all(|option| matches!(option, Override::Force(_)));
         if needs_only_force && preview.consequences.is_empty() {
             vec![command.step(Act, "roll back to")]
         } else {
@@ -198,7 +198,7 @@ impl Situation<'_> {
     pub(super) fn for_failing_search(&self, commit: &Revision, last_loaded: Option<&Revision>) -> Vec<Step> {
         let mut steps = Vec::new();
         if let Some(target) = last_loaded {
-            let overrides = Overrides::from_iter(self.has(Kind::HostsConverging).then_some(Override::Force));
+            let overrides = self.rollback_overrides([]);
             steps
                 .push(Step::inspect("preview the rollback to", self.preview(target.as_str(), [])).of(target));
             steps.push(

@@ -1,7 +1,7 @@
 //! The next steps for a commit under review. None of them acts on the cluster.
 
+use treekeeper_model::NAMED_BRIEF_MAX;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_BRIEF_MAX, printable, shell_word};
 use treekeeper_sync::action::StepKind::{self};
 use treekeeper_sync::action::{Deployer, Override, Overrides, Step, StepAction, Subject};
 use treekeeper_sync::gate::Blocker;
@@ -37,15 +37,11 @@ fn flag_after_merge(lift: &LiftBlocker) -> Option<Step> {
     let options = overrides_of(lift, Deployer::Sync);
     let first = options
         .first()
-        .filter(|option| !matches!(option, Override::Force | Override::OutsideStages))?;
+        .filter(|option| !matches!(option, Override::Force(_) | Override::OutsideStages))?;
     let flags = if options.len() > NAMED_BRIEF_MAX {
         format!("`--{} PATH` for each affected znode", first.declaration().flag)
     } else {
-        let arguments = Overrides::from_iter(options.clone()).arguments();
-        format!(
-            "`{}`",
-            Vec::from_iter(arguments.iter().map(|word| shell_word(&printable(word)))).join(" ")
-        )
+        format!("`{}`", Overrides::from_iter(options.clone()).flags())
     };
     Some(
         Step::new(

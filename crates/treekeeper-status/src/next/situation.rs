@@ -95,11 +95,20 @@ impl<'a> Situation<'a> {
         attempt.is_some_and(|attempt| attempt.blockers.iter().any(|blocker| is_cause(&blocker.lift())))
     }
 
-    /// Returns the plan of a rollback with the options that it is known to need, without which a dry run is refused too.
-    pub(super) fn preview(&self, target: &str, options: impl IntoIterator<Item = Override>) -> Subject {
+    /// Returns these options with those that a rollback is known to need.
+    pub(super) fn rollback_overrides(&self, options: impl IntoIterator<Item = Override>) -> Overrides {
         let mut overrides = Overrides::from_iter(options);
-        overrides.force |= self.has(Kind::Stopped) || self.has(Kind::HostsConverging);
-        Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
+        overrides.force.stop |= self.has(Kind::Stopped);
+        overrides.force.hosts |= self.has(Kind::HostsConverging);
+        overrides
+    }
+
+    /// Returns the plan of a rollback with those options, without which a dry run is refused too.
+    pub(super) fn preview(&self, target: &str, options: impl IntoIterator<Item = Override>) -> Subject {
+        Subject::Rollback(Box::new(RollbackBody::new(
+            target.to_owned(),
+            self.rollback_overrides(options),
+        )))
     }
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{OnDrift, Revision, ZnodePath};
 
+use super::Force;
 use super::overrides::Overrides;
 use super::path_text::{self, PathText};
 use super::pause_end::PauseEnd;
@@ -35,7 +36,7 @@ pub struct RollbackBody {
     pub commit: Option<Revision>,
     /// As --force.
     #[serde(default)]
-    pub force: bool,
+    pub force: Force,
     /// As --remove-configset.
     #[serde(default)]
     pub remove_configset: Vec<String>,

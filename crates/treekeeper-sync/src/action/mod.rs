@@ -3,6 +3,7 @@
 //! The name is the action's route below `/api/v1`, and its kind in the audit log.
 
 mod bodies;
+mod force;
 mod overrides;
 mod path_text;
 mod pause_end;
@@ -24,6 +25,7 @@ pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,
     RollbackBody, SyncBody,
 };
+pub use force::{Force, ForceCause};
 pub use overrides::{AfterInterruption, Declaration, Deployer, Override, OverrideKind, Overrides};
 pub use path_text::{PathText, root as managed_root};
 pub use pause_end::PauseEnd;
@@ -308,10 +310,7 @@ impl fmt::Display for Action {
                 version: Some(version),
                 force,
             }) => {
-                let overrides = Overrides {
-                    force: *force,
-                    ..Overrides::default()
-                };
+                let overrides = Overrides::from_iter(force.then_some(Override::Force(None)));
                 format!("resume with {version}{overrides}")
             }
             Action::Pause(PauseBody(hold)) => described(hold),

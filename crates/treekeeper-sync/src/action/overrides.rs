@@ -8,13 +8,13 @@ use strum::{EnumDiscriminants, VariantArray};
 use treekeeper_model::cluster::KeptGrants;
 use treekeeper_model::{NAMED_MAX, OnDrift, Revision, ZnodePath, listed, printable};
 
-use super::path_text;
+use super::{Force, ForceCause, path_text};
 
 /// The options of one sync or rollback, named as its flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Overrides {
-    pub force: bool,
+    pub force: Force,
     pub no_backup: bool,
     pub allow_delete: Option<usize>,
     #[serde(deserialize_with = "path_text::roots")]
@@ -43,7 +43,8 @@ pub struct Overrides {
     doc = "An option without its value."
 )]
 pub enum Override {
-    Force,
+    /// One cause, or else all of them.
+    Force(Option<ForceCause>),
     NoBackup,
     Repair,
     AllowRewind,
@@ -88,7 +89,7 @@ pub struct Declaration {
     /// The end of an action's description in the audit log, with `{}` for the values.
     audit_phrase: &'static str,
     /// The effect, as the words after "which".
-    pub consequence: &'static str,
+    consequence: &'static str,
 }
 
 impl OverrideKind {
@@ -165,11 +166,22 @@ impl Override {
         OverrideKind::from(self).declaration()
     }
 
+    /// Returns the effect, as the words after "which".
+    pub fn consequence(&self) -> &'static str {
+        match self {
+            Self::Force(Some(ForceCause::Stop)) => "lifts ALL STOP",
+            Self::Force(Some(ForceCause::Hosts)) => "does not wait for the hosts",
+            Self::Force(Some(ForceCause::Files)) => "ignores the finding",
+            Self::Force(Some(ForceCause::Failed)) => "redeploys the files that failed",
+            _ => self.declaration().consequence,
+        }
+    }
+
     /// Returns the value as the command line spells it; `None` for a switch.
     pub fn value(&self) -> Option<String> {
         match self {
-            Self::Force
-            | Self::NoBackup
+            Self::Force(cause) => cause.map(|cause| <&str>::from(cause).to_owned()),
+            Self::NoBackup
             | Self::Repair
             | Self::AllowRewind
             | Self::Adopt
@@ -190,7 +202,8 @@ impl Overrides {
     /// Adds an option. Of two limits on deletions, the higher one applies.
     pub fn add(&mut self, option: Override) {
         match option {
-            Override::Force => self.force = true,
+            Override::Force(None) => self.force = Force::ALL,
+            Override::Force(Some(cause)) => *self.force.of(cause) = true,
             Override::NoBackup => self.no_backup = true,
             Override::Repair => self.repair = true,
             Override::AllowRewind => self.allow_rewind = true,
@@ -229,8 +242,11 @@ impl Overrides {
             lock_wait_ms,
         } = self.clone();
 
-        let mut all = Vec::new();
-        all.extend(force.then_some(Override::Force));
+        let mut all = if force == Force::ALL {
+            vec![Override::Force(None)]
+        } else {
+            Vec::from_iter(force.causes().into_iter().map(Override::from))
+        };
         all.extend(no_backup.then_some(Override::NoBackup));
         all.extend(repair.then_some(Override::Repair));
         all.extend(allow_rewind.then_some(Override::AllowRewind));
@@ -292,6 +308,12 @@ impl Overrides {
 fn add_once<T: PartialEq>(values: &mut Vec<T>, value: T) {
     if !values.contains(&value) {
         values.push(value);
+    }
+}
+
+impl From<ForceCause> for Override {
+    fn from(cause: ForceCause) -> Override {
+        Override::Force(Some(cause))
     }
 }
 

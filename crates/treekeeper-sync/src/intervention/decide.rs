@@ -40,9 +40,12 @@ enum Cause {
 pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &ClusterReading) -> Decision {
     match command {
         Command::Stop { reason } => stop(cluster, by, at, reason.as_deref(), Cause::Operator),
-        Command::Resume { version, force } => resume(cluster, version.as_deref(), *force, at),
-        Command::EndPause if is_stopped(cluster) => Decision::End(Ending::Refused(Refusal::NotOnlyPaused)),
-        Command::EndPause => resume(cluster, None, false, at),
+        Command::EndPause { .. } if is_stopped(cluster) => {
+            Decision::End(Ending::Refused(Refusal::NotOnlyPaused))
+        }
+        Command::Resume { version, force } | Command::EndPause { version, force } => {
+            resume(cluster, version.as_deref(), *force, at)
+        }
         Command::Pause { reason } => pause(cluster, by, at, reason.as_deref()),
         Command::Unpin => unpin(cluster),
         // Put back a pin that a restore of the servers has lost, unless the state has caught up since.

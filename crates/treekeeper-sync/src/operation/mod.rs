@@ -99,7 +99,8 @@ impl Operation {
         // A rollback goes to its commit regardless of the history.
         policy.overrides.allow_rewind |= policy.intent == Intent::Rollback;
         // An automatic rollback waits for no host; the first reading decides whether it lifts a stop.
-        policy.overrides.force |= options.admission.undoes.is_some();
+        policy.overrides.force.hosts |= options.admission.undoes.is_some();
+        policy.overrides.force.stop |= options.admission.undoes.is_some();
         options.rules.layers = Layers::of_path(&options.path);
         let lacking = options.admission.lacking.clone();
         Operation::new(Goal::Sync, options, context).honoring(&lacking)

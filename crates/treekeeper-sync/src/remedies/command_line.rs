@@ -1,11 +1,11 @@
 //! The command line that requests an action or follows a step.
 
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::{CommandLine, Phrase, ZnodePath, short_version};
+use treekeeper_model::{CommandLine, Phrase, ZnodePath, printable, shell_word, short_version};
 
 use crate::action::{
-    Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, PauseEnd, ResumeBody,
-    Step, StepAction, Subject,
+    Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Override, Overrides, PauseBody, PauseEnd,
+    ResumeBody, Step, StepAction, Subject,
 };
 
 impl Action {
@@ -19,9 +19,14 @@ impl Action {
             },
             Action::Rollback(rollback) => named.with(short_version(&rollback.target)),
             Action::Stop | Action::Unpin => named,
-            Action::Resume(ResumeBody { version, force, .. }) => named
+            Action::Resume(ResumeBody {
+                version,
+                force,
+                pause_only,
+            }) => named
                 .with_all(version.as_deref().map(short_version))
-                .with_all(force.then_some("--force")),
+                .with_all(force.then_some("--force"))
+                .with_all(pause_only.then_some("--hosts")),
             Action::Pause(PauseBody(hold)) => of_hold(hold),
             Action::Restore(restore) => named
                 .with(restore.number)
@@ -52,11 +57,24 @@ impl Overrides {
     /// Returns the flags with their values.
     pub fn arguments(&self) -> Vec<String> {
         let mut arguments = Vec::new();
+        let mut causes = Vec::new();
         for option in self.list() {
-            arguments.push(format!("--{}", option.declaration().flag));
-            arguments.extend(option.value());
+            if matches!(option, Override::Force(Some(_))) {
+                causes.extend(option.value());
+            } else {
+                arguments.push(format!("--{}", option.declaration().flag));
+                arguments.extend(option.value());
+            }
+        }
+        if !causes.is_empty() {
+            arguments.insert(0, format!("--force={}", causes.join(",")));
         }
         arguments
+    }
+
+    /// Returns the flags as they are typed; safe to print.
+    pub fn flags(&self) -> String {
+        Vec::from_iter(self.arguments().iter().map(|word| shell_word(&printable(word)))).join(" ")
     }
 }
 
@@ -82,6 +100,9 @@ impl Step {
     /// Returns the command that performs the action.
     pub fn command(&self) -> Option<CommandLine> {
         Some(match self.action.as_ref()? {
+            // A takeover changes the cluster's record for good, so its command must not be ready to paste.
+            StepAction::Run(action) if action.overrides().adopt => return None,
+            StepAction::Apply(overrides) if overrides.adopt => return None,
             StepAction::Run(action) => action.command_line()?,
             StepAction::Apply(overrides) => CommandLine::new("apply FILE").with_all(overrides.arguments()),
             StepAction::Capture(paths) => {

@@ -5,13 +5,16 @@ use treekeeper_model::{CommandLine, OnDrift, Revision};
 
 use super::command::Command;
 use crate::action::{
-    Action, Deployer, Override, Overrides, RollbackBody, Step, StepAction, StepKind, SyncBody,
+    Action, Deployer, ForceCause, Override, Overrides, RollbackBody, Step, StepAction, StepKind, SyncBody,
 };
 use crate::gate::Blocker;
 use crate::operation::Receipt;
 
 /// The end of the consequence of an option that overwrites drift.
 const WITH_A_BACKUP: &str = " (with a backup)";
+
+/// The consequence of the option that passes a lack of safeguards.
+const SKIPS_SAFEGUARDS: &str = "skips these safeguards once";
 
 /// The most conflicts that a command lists.
 pub(super) const CONFLICTS_NAMED_MAX: usize = 50;
@@ -29,11 +32,7 @@ pub struct SyncCommand {
 impl SyncCommand {
     /// Returns the command with these options.
     pub fn new(deployer: Deployer, commit: &Revision, overrides: Overrides) -> SyncCommand {
-        let mut consequences: Vec<_> = overrides
-            .list()
-            .iter()
-            .map(|option| option.declaration().consequence)
-            .collect();
+        let mut consequences: Vec<_> = overrides.list().iter().map(Override::consequence).collect();
         consequences.dedup();
         consequences.retain(|consequence| !consequence.is_empty());
         SyncCommand {
@@ -100,10 +99,20 @@ impl SyncCommand {
         let consequences = consequences
             .into_iter()
             .map(|it| it.strip_suffix(broken_promise).unwrap_or(it));
-        let step = Step {
+        let mut step = Step {
             consequences: consequences.map(str::to_owned).collect(),
             ..Step::new(kind, text).of(&commit)
         };
+        if overrides.adopt {
+            // The step has no command line, so its text names the flags.
+            step.text = format!("{text} {commit:.12} with `{}`", overrides.flags());
+            step.commit = None;
+        }
+        if overrides.adopt && overrides.outside_stages {
+            step.consequences.retain(|it| it != SKIPS_SAFEGUARDS);
+            step = step.which("drops for good the stage and the safeguards that this configuration lacks");
+        }
+
         match deployer {
             Deployer::Sync => step.running(Action::Sync(SyncBody {
                 commit: None,
@@ -122,17 +131,15 @@ impl SyncCommand {
 pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
     use LiftBlocker as Lift;
     let mut options = match lift {
-        Lift::Stop
-        | Lift::Convergence
+        Lift::Stop | Lift::Turn => vec![ForceCause::Stop.into()],
+        Lift::Convergence
         | Lift::SilentHosts
         | Lift::UnreadHosts
         | Lift::MissingHosts(_)
         | Lift::ConfiguredHosts
-        | Lift::Canaries
-        | Lift::Turn
-        | Lift::Misread
-        | Lift::Unloadable
-        | Lift::FailedCommit => vec![Override::Force],
+        | Lift::Canaries => vec![ForceCause::Hosts.into()],
+        Lift::Misread | Lift::Unloadable => vec![ForceCause::Files.into()],
+        Lift::FailedCommit => vec![ForceCause::Failed.into()],
         Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
         Lift::Takeover | Lift::OtherRepository | Lift::Identities => vec![Override::Adopt],
         Lift::OutsideStages | Lift::Safeguards { .. } | Lift::DaemonSafeguards => {
@@ -165,21 +172,13 @@ pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
     match (lift, option) {
         (LiftBlocker::Turn, _) => "skips the stage's queue",
         (LiftBlocker::OutsideStages, _) => "skips the stage gates",
-        (LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards, _) => {
-            "skips these safeguards once (with --adopt, for good)"
-        }
-        (LiftBlocker::Stop, _) => "lifts ALL STOP",
-        (LiftBlocker::FailedCommit, _) => "redeploys the files that failed",
-        (LiftBlocker::Misread | LiftBlocker::Unloadable, _) => {
-            "ignores the finding and does not wait for the hosts"
-        }
+        (LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards, _) => SKIPS_SAFEGUARDS,
         (LiftBlocker::Canaries, _) => {
             "continues without a canary (hosts still wait for a known canary until it is back online or \
              drained)"
         }
         (LiftBlocker::Identities, _) => "revokes access for the other identities",
-        (_, Override::Force) => "does not wait for the hosts",
-        (_, Override::OnDrift(_)) => Override::Repair.declaration().consequence,
-        _ => option.declaration().consequence,
+        (_, Override::OnDrift(_)) => Override::Repair.consequence(),
+        _ => option.consequence(),
     }
 }

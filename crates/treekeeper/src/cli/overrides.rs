@@ -2,11 +2,11 @@
 
 use std::marker::PhantomData;
 
-use clap::builder::{StringValueParser, TypedValueParser, ValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, StringValueParser, TypedValueParser, ValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 use strum::VariantArray;
 use treekeeper_config::duration;
-use treekeeper_sync::action::{Deployer, Override, OverrideKind, Overrides};
+use treekeeper_sync::action::{Deployer, ForceCause, Override, OverrideKind, Overrides};
 
 use super::flags::choice;
 
@@ -72,7 +72,19 @@ fn argument(kind: OverrideKind) -> Arg {
     let repeated = |name, parser| single(name, parser).action(ArgAction::Append);
 
     match kind {
-        OverrideKind::Force => switch(Override::Force).short('f'),
+        OverrideKind::Force => {
+            let causes = ForceCause::VARIANTS
+                .iter()
+                .map(|cause| PossibleValue::new(<&str>::from(cause)));
+            let words = PossibleValuesParser::new(causes.chain([PossibleValue::new("all").hide(true)]));
+            let parser = words.map(|word| Override::Force(word.parse().ok()));
+
+            // An empty list, as from an unset variable, is an error and not the force without a list.
+            let list = repeated("CAUSES", parser.into()).short('f').value_delimiter(',');
+            list.num_args(0..=1)
+                .require_equals(true)
+                .default_missing_value("all")
+        }
         OverrideKind::NoBackup => switch(Override::NoBackup),
         OverrideKind::Repair => switch(Override::Repair),
         OverrideKind::AllowRewind => switch(Override::AllowRewind),
@@ -97,11 +109,11 @@ fn argument(kind: OverrideKind) -> Arg {
 fn help(kind: OverrideKind, command: Deployer) -> &'static str {
     match kind {
         OverrideKind::Force if command == Deployer::Rollback => {
-            "Lift ALL STOP, and override unconverged hosts"
+            "Lift ALL STOP, and override unconverged hosts; with a list, only these causes"
         }
         OverrideKind::Force => {
-            "Lift ALL STOP, and override unconverged hosts and an earlier failure of the commit; does not \
-             override the lock, the delete limit or the history check"
+            "Lift ALL STOP, and override unconverged hosts, misread files and an earlier failure of the \
+             commit; with a list, only these causes; never the lock, the delete limit or the history check"
         }
         OverrideKind::NoBackup => "Overwrite drift without backing it up",
         OverrideKind::Repair => "Repair drift, even if the commit is already deployed",

@@ -236,10 +236,7 @@ impl OnCall {
                 drop(actors::act(&scene, Who::Operator, Command::Pause { reason: None }, false).await)
             }
             Action::Resume(body) => {
-                let resume = Command::Resume {
-                    version: body.version,
-                    force: body.force,
-                };
+                let resume = Command::of(&Action::Resume(body), None).expect("a resume is an intervention");
                 actors::act(&scene, Who::Resume, resume, false).await;
             }
             Action::Drain(body) => {

@@ -90,7 +90,7 @@ pub(crate) async fn introduced(
     let policy = deployment.policy;
     let target = &deployment.target.revision;
     let is_deployed = deployment.cluster.current().as_ref() == Some(target);
-    if policy.intent == Intent::Rollback || policy.overrides.force || is_deployed {
+    if policy.intent == Intent::Rollback || policy.overrides.force.files || is_deployed {
         return Ok(vec![false; findings.len()]);
     }
 

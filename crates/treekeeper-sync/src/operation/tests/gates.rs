@@ -4,6 +4,7 @@ use treekeeper_model::Observed;
 use treekeeper_model::cluster::StateNode;
 
 use super::*;
+use crate::action::Force;
 
 fn at(version: &str) -> ClusterReading {
     cluster(&format!("{{\"version\":{version}}}"), clean())
@@ -67,7 +68,7 @@ fn all_stop_detected_under_the_lock_refuses_the_sync() {
 
 #[test]
 fn force_overrides_an_existing_stop() {
-    insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
+    insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.overrides.force = Force::ALL), @"
     read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None
@@ -76,7 +77,7 @@ fn force_overrides_an_existing_stop() {
 
 #[test]
 fn force_does_not_override_a_stop_raised_during_the_sync() {
-    insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
+    insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.overrides.force = Force::ALL), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
@@ -84,7 +85,7 @@ fn force_does_not_override_a_stop_raised_during_the_sync() {
     let mut later = at("null");
     later.hosts_node = Some(HostsNode::new(b"{\"version\":null}", DataVersion(4)));
     let world = first(at("null")).reading(at("null")).reading(later);
-    insta::assert_snapshot!(world.sync_with(|options, _| options.policy.overrides.force = true), @"
+    insta::assert_snapshot!(world.sync_with(|options, _| options.policy.overrides.force = Force::ALL), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
@@ -96,7 +97,8 @@ fn force_does_not_override_a_stop_raised_during_the_sync() {
 fn invalid_hosts_znode_fails_the_sync_even_with_force() {
     for data in ["[]", "{}", "{\"version\":true}"] {
         let reading = cluster(data, clean());
-        let reported = first(reading.clone()).sync_with(|options, _| options.policy.overrides.force = true);
+        let reported =
+            first(reading.clone()).sync_with(|options, _| options.policy.overrides.force = Force::ALL);
         assert!(reported.starts_with("read\nfailed: "), "{reported}");
         let reported = inside(reading).sync();
         assert!(
@@ -172,7 +174,7 @@ fn lagging_host_blocks_the_sync_before_and_under_the_lock() {
     refused: host web has not converged (older -> OLD)
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
-    insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.overrides.force = true), @"
+    insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.overrides.force = Force::ALL), @"
     read fetch relate files read lock read observe files commit
     applied
     ");

@@ -1,6 +1,7 @@
 //! The history entry of a sync, and how a rollback differs from a sync.
 
 use super::*;
+use crate::action::Force;
 
 /// Returns the transactions of the world's last commitment.
 fn last(world: &World) -> String {
@@ -133,7 +134,7 @@ fn history_entry_records_the_deployment_kind() {
         "repair"
     );
     assert_eq!(
-        kind(at_old(), |options| options.policy.overrides.force = true),
+        kind(at_old(), |options| options.policy.overrides.force = Force::ALL),
         "forced"
     );
     assert_eq!(

@@ -5,6 +5,7 @@ use treekeeper_secrets::{HashKey, SecretNames};
 
 use super::lost::{barrier_answered, lost, rejected};
 use super::*;
+use crate::action::Force;
 
 /// Returns the plan that the world makes now, as a file would bring it back.
 fn saved(world: &mut World) -> Arc<SavedPlan> {
@@ -156,7 +157,7 @@ fn apply_has_the_same_gates_as_sync() {
     refused: the cluster is stopped (by a host or a manual edit)
     CRITICAL ALL STOP, cluster version is None
     ");
-    insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.overrides.force = true), @"
+    insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.overrides.force = Force::ALL), @"
     read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None

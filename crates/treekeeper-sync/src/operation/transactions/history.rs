@@ -239,7 +239,7 @@ impl Assembler<'_> {
 
         if policy.intent == Intent::Rollback {
             Kind::Rollback
-        } else if policy.overrides.force {
+        } else if policy.overrides.force.is_set() {
             Kind::Forced
         } else if (!self.policy.overrides.overwrite.is_empty() || deployment.versions.only_prunes())
             && is_same()

@@ -20,6 +20,10 @@ pub struct ResumeArgs {
     /// Let hosts run VERSION even though the live tree is at another commit
     #[arg(long, short, requires = "version")]
     force: bool,
+    /// Only end a pause of host deploys, and never lift a stop
+    #[arg(long, conflicts_with_all = ["sync", "heal"])]
+    hosts: bool,
+
     /// Resume automatic syncs instead, ending everyone's pause
     #[arg(long, conflicts_with_all = ["version", "heal"])]
     sync: bool,
@@ -46,7 +50,7 @@ pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
         None => Action::Resume(ResumeBody {
             version: options.version.clone(),
             force: options.force,
-            pause_only: false,
+            pause_only: options.hosts,
         }),
     };
     options

@@ -364,6 +364,7 @@ fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&S
         (Action::Sync(_), Some(accepted)) if !accepted.overrides.overrides_anything() => {
             request.action.command_line()
         }
+        (_, Some(accepted)) if accepted.overrides.adopt => return String::new(),
         (_, Some(accepted)) => accepted.command_line(),
         (action, None) => action.command_line(),
     };

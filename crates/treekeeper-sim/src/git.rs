@@ -9,10 +9,10 @@ use treekeeper_model::{DesiredTree, Failure, Relation, Revision, SourceFile};
 use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::exchange::Expected;
 use treekeeper_sync::operation::KnownCommits;
-use treekeeper_sync::operation::stepper::Answer;
 
 use crate::commit::{Commit, READER};
 use crate::repository::{Ancestry, Mirror, Repository};
+use crate::stepper::Answer;
 use crate::time::MILLISECOND;
 use crate::world::World;
 

@@ -27,6 +27,8 @@ pub mod sabotage;
 mod saboteur;
 pub mod scenario;
 mod solr;
+#[path = "../../treekeeper-sync/src/operation/stepper/mod.rs"]
+pub mod stepper;
 mod time;
 mod translate;
 pub mod watch_model;

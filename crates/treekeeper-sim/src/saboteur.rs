@@ -4,12 +4,12 @@
 use memkeeper::database::{Create, CreateMode};
 use treekeeper_model::cluster::{ClusterReading, StateNode};
 use treekeeper_model::{ClusterVersion, LiveTree, Observed, Relation, SharedBytes, ZnodePath};
-use treekeeper_sync::operation::stepper::{Answer, Request};
 use treekeeper_sync::operation::{CommitAnswer, LockAnswer};
 
 use crate::process::Session;
 use crate::repository::Mirror;
 use crate::sabotage::Bug;
+use crate::stepper::{Answer, Request};
 
 /// Alters one conversation.
 #[derive(Debug, Default)]

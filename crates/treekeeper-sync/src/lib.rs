@@ -12,3 +12,7 @@ pub mod gate;
 pub mod intervention;
 pub mod operation;
 pub mod remedies;
+
+// The simulator and the benchmark include `operation::stepper` too, so it names this crate as they do.
+#[cfg(test)]
+extern crate self as treekeeper_sync;

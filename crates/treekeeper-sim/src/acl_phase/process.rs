@@ -8,7 +8,9 @@ use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Relation, Revision, SourceFile, Tree, ZnodePath};
+use treekeeper_model::{
+    DesiredTree, LiveNode, LiveTree, OnDrift, Relation, Revision, SourceFile, Tree, ZnodePath,
+};
 use treekeeper_plan::BatchLimits;
 use treekeeper_plan::acls::{FoundAcl, SetAcl};
 use treekeeper_secrets::SecretNames;
@@ -17,7 +19,6 @@ use treekeeper_sync::exchange::{
     Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
     ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,
 };
-use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
 use treekeeper_sync::operation::{
     BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
     Timestamp,
@@ -26,6 +27,7 @@ use treekeeper_sync::operation::{
 use super::ensemble::{Ensemble, READERS, address, revision};
 use super::{AclBug, Commit, Mishap, tree_file};
 use crate::process::read::request;
+use crate::stepper::{Answer, Request, Stepper};
 use crate::translate::{self, entries};
 
 /// Requests of one sync; more mean that it never ends.
@@ -122,7 +124,12 @@ impl<'a> Process<'a> {
 
     /// Syncs a commit, and returns whether it was applied.
     pub fn sync(&mut self, number: usize, commit: &Commit) -> bool {
-        let mut operation = Stepper::new(Operation::sync(SyncOptions::default(), context(number)), None);
+        // The earlier commits cannot be read, so any other policy would refuse to overwrite their data.
+        let options = SyncOptions {
+            on_drift: Some(OnDrift::Overwrite),
+            ..SyncOptions::default()
+        };
+        let mut operation = Stepper::new(Operation::sync(options, context(number)), None);
         let mut answer = Some(Answer::Done);
         for _ in 0..REQUESTS_MAX {
             let Some(given) = answer.filter(|_| !self.is_dead) else {

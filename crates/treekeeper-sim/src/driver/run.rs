@@ -19,7 +19,6 @@ use treekeeper_sync::exchange::{
     ServerCheck, WriteOnce,
 };
 use treekeeper_sync::intervention::{self, Command, Intervention};
-use treekeeper_sync::operation::stepper::{Answer, Request};
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Event, LockAnswer, Operation, Outcome, Receipt, Scope, Store, Survey,
     Timestamp,
@@ -32,6 +31,7 @@ use crate::process::{Access, Session, SessionError};
 use crate::sabotage::Bug;
 use crate::saboteur::Saboteur;
 use crate::solr::Solr;
+use crate::stepper::{Answer, Request};
 use crate::time::{MILLISECOND, Micros};
 use crate::world::{Sent, World};
 

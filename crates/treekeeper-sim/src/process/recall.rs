@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use treekeeper_model::{LiveTree, ZnodePath};
 use treekeeper_plan::DiffCache;
 use treekeeper_sync::exchange::{Expected, TreeCache};
-use treekeeper_sync::operation::stepper::Stepper;
 use treekeeper_sync::operation::{Operation, Scope};
 
 use super::remembered::{Known, Remembered};
 use super::session::{Session, SessionError};
 use crate::sabotage::Bug;
+use crate::stepper::Stepper;
 
 impl Session {
     /// Makes its operations begin with what the one before has read.

@@ -16,7 +16,8 @@ mod progress;
 mod read;
 mod release;
 mod run;
-pub mod stepper;
+#[cfg(test)]
+mod stepper;
 mod steps;
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,6 @@ use treekeeper_model::acl_rules::{ANYONE, AclRule};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Revision};
 use treekeeper_session::{self as zk, ReadMethod, Session};
-use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
 use treekeeper_sync::operation::{Mode, Operation, SyncOptions, Timestamp};
 use treekeeper_wire::message;
 
@@ -16,6 +15,7 @@ use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::raw::{self, Raw};
 use crate::server::{apply_ours, context, runtime, session_options, split};
+use crate::stepper::{Answer, Request, Stepper};
 
 const RATIO_MIN: f64 = 0.7;
 const IN_FLIGHT: usize = 1_024;

@@ -34,6 +34,8 @@ mod shape;
 #[allow(dead_code, reason = "the slow suite uses the rest")]
 #[path = "../../tests/slow/solr_cloud.rs"]
 mod solr_cloud;
+#[path = "../../../treekeeper-sync/src/operation/stepper/mod.rs"]
+mod stepper;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 mod tree_text;

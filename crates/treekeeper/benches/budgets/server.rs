@@ -11,7 +11,6 @@ use treekeeper_plan::{self as plan, BatchLimits, Change, DeleteBudget, DiffOptio
 use treekeeper_secrets::SecretNames;
 use treekeeper_session::{self as zk, HeldLock, ReadMethod, Session, SessionOptions};
 use treekeeper_sync::gate::HostRules;
-use treekeeper_sync::operation::stepper::{Answer, Request as Step, Stepper};
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions, Timestamp,
 };
@@ -20,6 +19,7 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::raw::{self, Fence, Raw};
+use crate::stepper::{Answer, Request as Step, Stepper};
 use crate::support::other_client::OtherClient;
 
 const READ_OPERATIONS: usize = 1_000;

@@ -1,4 +1,4 @@
-//! The calls of a [`Shell`](crate::operation::Shell) and their results, as data that a test can inspect and alter.
+//! The calls of a [`Shell`](treekeeper_sync::operation::Shell) and their results, as data that a test can inspect and alter.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,12 @@ use treekeeper_plan::Plan;
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_sources::Rules;
 use treekeeper_sources::validation::ValidationSummary;
-use treekeeper_treefile::Diagnostic;
-
-use crate::gate::Blocker;
-use crate::operation::{
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{
     Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, KnownCommits, LockAnswer, Receipt,
     Scope, ServerCheckAnswer, Store, Survey,
 };
+use treekeeper_treefile::Diagnostic;
 
 /// A request that the shell performs for an operation.
 #[derive(Clone, Debug)]

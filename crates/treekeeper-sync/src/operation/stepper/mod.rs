@@ -1,5 +1,7 @@
 //! Test support: runs an operation one request at a time, for the simulator, the benchmarks and the unit tests.
 
+#![allow(dead_code, reason = "each of these uses a part")]
+
 mod messages;
 
 use std::cell::RefCell;
@@ -21,13 +23,12 @@ use treekeeper_plan::{DiffCache, Plan};
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sources::validation::ValidationSummary;
 use treekeeper_sources::{self as layer, Rules};
-
-use super::{
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Fetched, FilesRequest, KnownCommits, LockAnswer, Operation, Pending, Receipt, Scope, ServerCheckAnswer,
     Shell, Store, Survey, Timestamp, ValidFiles,
 };
-use crate::gate::Blocker;
 
 pub use messages::{Answer, Request};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 use treekeeper_model::history::{HistoryRecord, Kind};
 use treekeeper_model::{Failure, Intent, Observed, Problem, Revision};
-use treekeeper_promotion::{Facts, Ledger};
+use treekeeper_promotion::{Facts, Ledger, LedgerChange};
 use treekeeper_status::observation::Records;
 use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Depth, Mode};
@@ -243,7 +243,11 @@ impl<S: Service> Admitting<'_, S> {
             && let Ok(stored) = records.ledger.known()
         {
             let cluster = session.read_cluster(Depth::Permitted).await?;
-            let ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
+            let mut ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
+            if !self.request.retried.is_empty() {
+                let retry = LedgerChange::Retry(self.request.retried.clone());
+                ledger.apply("", &retry, &cluster, session.time());
+            }
             records.ledger = Observed::Known(Some(Arc::new(ledger)));
         }
 

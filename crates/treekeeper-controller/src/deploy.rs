@@ -85,7 +85,7 @@ pub async fn sync<S: Service>(
 
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
     // A sync with nothing to write meets no gate, so it may come from a machine that lacks the safeguards.
-    let may_forgive = rules.stage.is_none() && clearance.gates.unguarded.is_none();
+    let may_forgive = rules.stage.is_none() && clearance.gates.unguarded.is_empty();
     if clearance.overrides.force.failed && may_forgive && receipt.has_verdicts {
         finish_forced(service, &mut receipt, run).await;
     } else {

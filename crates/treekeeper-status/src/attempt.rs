@@ -1,13 +1,16 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
+use std::sync::Arc;
+
 use treekeeper_model::code::Code;
 use treekeeper_model::{AllowKind, Phrase, Revision};
 use treekeeper_plan::{Origin, OrphanReason};
-use treekeeper_sync::gate::Blocker;
-use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::gate::{Asked, Blocker};
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use crate::outcome::{OutcomeWord, reasons};
+use crate::reading::ReadingWithDrift;
 
 /// A sync or a rollback that was tried or planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +29,8 @@ pub struct Attempt {
     pub requested: Option<SyncCommand>,
     /// All blockers if `plan` is known, and otherwise the first ones.
     pub blockers: Vec<Blocker>,
+    /// See [`Receipt::asked`].
+    pub asked: Arc<Asked>,
     pub plan: Option<PlanFacts>,
     /// The messages about the blockers or the error, and their codes.
     pub reasons: Vec<Phrase>,
@@ -64,6 +69,7 @@ impl Attempt {
             is_of_other_branch: receipt.is_of_other_branch,
             requested: SyncCommand::of(receipt, command),
             blockers: receipt.found_blockers().to_vec(),
+            asked: Arc::clone(&receipt.asked),
             plan: PlanFacts::of(receipt),
             reasons: reasons::sentences(receipt),
             codes: reasons::codes(receipt),
@@ -74,6 +80,19 @@ impl Attempt {
     /// Returns whether a gate has refused it, or would.
     pub fn is_gated(&self) -> bool {
         !self.blockers.is_empty()
+    }
+
+    /// Returns whether it has failed for causes that a later reading of the cluster no longer has.
+    pub fn is_lifted(&self, reading: &ReadingWithDrift, now: Timestamp) -> bool {
+        if self.outcome == OutcomeWord::LockHeld {
+            return reading.observation.contenders.is_empty() && reading.denied().is_empty();
+        }
+
+        let remaining = self.asked.again(&self.blockers, reading.cluster(), now);
+        self.is_gated()
+            && remaining
+                .iter()
+                .all(|blocker| !self.codes.contains(&blocker.code()))
     }
 
     /// Returns whether it is blocked, and only by blockers of this kind.

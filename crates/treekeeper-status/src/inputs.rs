@@ -223,10 +223,10 @@ impl StatusInputs {
     /// shows.
     pub fn obstacle(&self) -> Option<&Arc<Attempt>> {
         let poll = self.poll.as_ref().filter(|poll| !poll.reasons.is_empty())?;
-        let Some((cluster, _)) = &self.cluster else {
+        let Some((cluster, at)) = &self.cluster else {
             return Some(poll);
         };
-        (!cluster.has_lifted(&poll.codes)).then_some(poll)
+        (!poll.is_lifted(cluster, *at)).then_some(poll)
     }
 
     /// Returns the active pauses of automatic syncs and self-healing, as far as they are known.

@@ -11,6 +11,7 @@ mod briefing;
 mod concealed;
 mod condition;
 pub mod drift;
+mod effect;
 mod evaluate;
 pub mod hosts;
 mod inputs;

@@ -6,7 +6,6 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, Host, Meaning};
-use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
 use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, Zxid, phrase};
@@ -133,18 +132,6 @@ impl ReadingWithDrift {
             .chain(records.map(RecordFault::path))
             .map(|path| path.as_str().to_owned())
             .collect()
-    }
-
-    /// Returns whether the causes of a refusal with these codes have all ended, as far as the cluster shows.
-    pub fn has_lifted(&self, codes: &[Code]) -> bool {
-        let is_gone = |code: &Code| match *code {
-            Code::STOPPED => !self.stopped,
-            Code::PINNED => self.cluster().pin().is_none(),
-            Code::NOT_CONVERGED => self.denied().is_empty() && self.convergence().passes_gate(),
-            Code::LOCK_HELD => self.observation.contenders.is_empty() && self.denied().is_empty(),
-            _ => false,
-        };
-        !codes.is_empty() && codes.iter().all(is_gone)
     }
 
     /// Returns the hosts' progress with the version.

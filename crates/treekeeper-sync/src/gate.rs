@@ -11,6 +11,7 @@ mod edits;
 mod host_failure;
 mod hosts;
 mod pauses;
+mod question;
 mod restore;
 #[cfg(test)]
 mod tests;
@@ -32,7 +33,6 @@ use treekeeper_model::{
 
 use crate::action::Overrides;
 
-pub(crate) use admission::replaced_before_heal;
 pub use admission::{Admission, PastSync};
 pub use blocker::Blocker;
 pub use conflicts::Conflicts;
@@ -40,6 +40,7 @@ pub use convergence::{ConvergenceState, HostConvergence};
 pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
+pub use question::{Asked, CommitFacts, Question, refusals};
 pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
 pub use undone::{ADDITION_NEEDS_RETRY, ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
@@ -89,7 +90,7 @@ fn time(milliseconds: i64) -> Option<jiff::Timestamp> {
 
 /// Returns every reason why `target` may not be synced to the cluster as it was read at `now`, except ALL STOP and the
 /// delete budget.
-pub(crate) fn blockers(
+fn blockers(
     reading: &ClusterReading,
     target: &Target,
     policy: &Policy,

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use decide::Decision;
 use jiff::Timestamp;
-use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
+use treekeeper_model::cluster::{ClusterReading, FailedDeploy, HostsNode, Pin, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{
-    ClusterVersion, Failure, Observed, RecordFault, Revision, Value, ZnodePath, printable,
+    ClusterVersion, DataVersion, Failure, Observed, RecordFault, Revision, Value, ZnodePath, printable,
 };
 
 use crate::action::{Action, PauseBody, ResumeBody, Reviewed};
@@ -76,6 +76,29 @@ impl Command {
             Action::Unpin => Command::Unpin,
             _ => return None,
         })
+    }
+
+    /// Applies the command's write to a copy of the cluster.
+    pub fn apply_to(&self, cluster: &mut ClusterReading, at: Timestamp) {
+        let Decision::Write { ops, .. } = decide::decide(self, "", at, cluster) else {
+            return;
+        };
+
+        for op in ops {
+            match op {
+                Op::Set(path, data, version) if path == *cluster.hosts_path.path() => {
+                    cluster.hosts_node = Some(HostsNode::new(&data, DataVersion(version.0.wrapping_add(1))));
+                }
+                Op::Set(_, data, _) => {
+                    if let (Observed::Known(StateNode::Present(state, _)), Ok(written)) =
+                        (&mut cluster.state, serde_json::from_slice(&data))
+                    {
+                        *state = written;
+                    }
+                }
+                _ => {}
+            }
+        }
     }
 
     fn doubt(&self) -> UnknownOutcome {

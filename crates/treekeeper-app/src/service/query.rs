@@ -125,6 +125,9 @@ pub struct SyncPreview {
     /// The commit that a form's sync names, and so deploys during a pause.
     #[serde(skip)]
     pub reviewed: Option<Revision>,
+    /// The commits whose failures a form's retry would clear first.
+    #[serde(skip)]
+    pub retried: Vec<Revision>,
     /// The front end that answers the query sets this.
     #[serde(skip)]
     pub purpose: Purpose,
@@ -412,11 +415,13 @@ impl ClusterService {
                 is_dry_run,
                 check,
                 reviewed,
+                retried,
                 ..
             }) => {
                 let request = SyncRequest {
                     check: *check,
                     reviewed: reviewed.clone(),
+                    retried: retried.clone(),
                     ..sync_request(Intent::Deploy, revision.clone(), overrides)?
                 };
                 let how = if *is_dry_run {

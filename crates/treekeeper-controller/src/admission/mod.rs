@@ -231,7 +231,7 @@ fn clear(
     writes.extend(recorded::check(request, trigger, evidence, &mut clearance.gates)?);
     if rules.has_verdicts(records) {
         verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
-        if request.mode == Mode::Apply && clearance.gates.unguarded.is_none() {
+        if request.mode == Mode::Apply && clearance.gates.unguarded.is_empty() {
             writes.push(Write::StoreLedger {
                 admitted: match target {
                     Some(SyncTarget { commit, wait }) => wait.is_none().then_some(commit),

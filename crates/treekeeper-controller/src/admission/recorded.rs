@@ -38,11 +38,13 @@ pub(super) fn check(
     }
 
     if let Some(fault) = records.safeguards.fault() {
-        gates.unguarded = Some(unreadable(fault, "may have safeguards", lift(trigger, records))?);
+        gates
+            .unguarded
+            .push(unreadable(fault, "may have safeguards", lift(trigger, records))?);
     } else if let Some(why) = rules.why_unguarded(records) {
-        let of_stage = gates.unguarded.take().map(|(why, _)| format!("{why}; "));
-        gates.unguarded = Some((of_stage.unwrap_or_default() + &why, lift(trigger, records)));
+        gates.unguarded.push((why, lift(trigger, records)));
     }
+
     Ok(write)
 }
 
@@ -88,7 +90,7 @@ fn check_stage(
         Ok(None) => return Ok(None),
         Err(_) if is_exempt(request) => return Ok(None),
         Err(fault) => {
-            gates.unguarded = Some(unreadable(
+            gates.unguarded.push(unreadable(
                 fault,
                 "may belong to a stage",
                 LiftBlocker::OutsideStages,
@@ -116,7 +118,7 @@ fn check_stage(
              that stage",
             printable(&stage.name)
         );
-        gates.unguarded = Some((why, LiftBlocker::OutsideStages));
+        gates.unguarded.push((why, LiftBlocker::OutsideStages));
     }
     Ok(None)
 }

@@ -30,6 +30,8 @@ pub struct SyncRequest {
     pub reviewed: Option<Revision>,
     /// Whether the request is a rollback of the cluster's whole stage.
     pub is_of_stage: bool,
+    /// For a preview: the commits whose failures a retry would clear first.
+    pub retried: Vec<Revision>,
     /// The saved plan to apply instead of a new one.
     pub saved: Option<Arc<SavedPlan>>,
 }

@@ -276,7 +276,7 @@ impl<P: Process> Daemon<P> {
         if !drift.is_found() {
             self.known.contested.clear();
             self.known.heal_failure = None;
-            self.heal_blockers.clear();
+            self.failed_heal = None;
         }
     }
 

@@ -7,11 +7,13 @@ use treekeeper_model::{Problem, printable};
 use treekeeper_plan::{Change, DriftFingerprint, Plan};
 use treekeeper_reconciler::{Event, HealScope, Heals};
 use treekeeper_report::ending;
+use treekeeper_status::Attempt;
 use treekeeper_status::drift::Compared;
 use treekeeper_status::outcome::reasons;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
+use treekeeper_sync::remedies::Command;
 
 use super::UNWATCHED_PAUSE;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
@@ -60,7 +62,7 @@ impl<P: Process> Daemon<P> {
         }
 
         self.known.heal_failure = None;
-        self.heal_blockers.clear();
+        self.failed_heal = None;
         // Each mark is the fingerprint of one change to revert.
         let mut marks = verdict.healing;
         let mut receipts = Vec::new();
@@ -76,7 +78,7 @@ impl<P: Process> Daemon<P> {
             if !receipt.outcome.is_success() && !is_outdated && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next().map(String::from);
-                self.heal_blockers = reasons::codes(&receipt);
+                self.failed_heal = Some(Attempt::of(&receipt, Command::Serve));
             }
 
             // Changes that are refused must not hold up the others.
@@ -92,10 +94,14 @@ impl<P: Process> Daemon<P> {
 
     /// Schedules the heal that a stop, the lock or the hosts have blocked, if a new reading shows that they no longer do.
     pub(super) fn retry_blocked_heal(&mut self, reading: &ReadingWithDrift) {
-        if reading.has_lifted(&self.heal_blockers) {
-            self.heal_blockers.clear();
+        let Some(heal) = &self.failed_heal else {
+            return;
+        };
+
+        if heal.is_lifted(reading, self.time()) {
+            self.failed_heal = None;
             self.handle_event(Event::CompareBy(self.now()));
-        } else if self.heal_blockers.contains(&Code::LOCK_HELD) {
+        } else if heal.codes.contains(&Code::LOCK_HELD) {
             // No watch reports the end of the lock.
             self.handle_event(Event::ReadBy(self.now() + UNWATCHED_PAUSE));
         }

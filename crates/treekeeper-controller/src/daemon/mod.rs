@@ -30,8 +30,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
-use treekeeper_status::StatusInputs;
 use treekeeper_status::drift::Compared;
+use treekeeper_status::{Attempt, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 
 use self::actions::QueueEntry;
@@ -93,8 +93,8 @@ pub struct Daemon<P: Process> {
     is_rewound: bool,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
-    /// The codes of the reasons why the last heal was refused.
-    heal_blockers: Vec<Code>,
+    /// The last heal, if it was refused or has failed.
+    failed_heal: Option<Attempt>,
     /// The queued actions, while this replica is the leader.
     actions: VecDeque<QueueEntry>,
     /// Whether an operator has aborted the last operation.
@@ -159,7 +159,7 @@ impl<P: Process> Daemon<P> {
             replica: Replica::default(),
             is_rewound: false,
             drifted: Arc::default(),
-            heal_blockers: Vec::new(),
+            failed_heal: None,
             actions: VecDeque::new(),
             was_aborted: false,
             watching: None,

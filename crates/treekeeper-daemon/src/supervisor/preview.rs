@@ -11,12 +11,13 @@ use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{Phrase, Problem, Revision, hex, phrase};
-use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
+use treekeeper_promotion::{CommitAction, CommitRequest, Facts, LedgerChange};
 use treekeeper_reconciler::{Drift, Syncing};
-use treekeeper_report::masked_plan::MaskedPlan;
+use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_status::{ClusterStatus, Condition, Kind};
 use treekeeper_sync::action::{
-    Action, ActionKind, ActionRequest, Deployer, Overrides, PauseBody, Reviewed, RollbackBody,
+    Action, ActionKind, ActionRequest, CommitBody, Deployer, DrainBody, HostBody, Overrides, PauseBody,
+    ResumeBody, Reviewed, RollbackBody,
 };
 use treekeeper_sync::gate::{Absence, Blocker};
 use treekeeper_sync::operation::Timestamp;
@@ -102,6 +103,30 @@ impl Proposal<'_> {
         }
         Some(facts)
     }
+
+    /// Returns the commits whose failures the action clears in a cluster, if it is a retry.
+    fn cleared_commits(&self, status: &ClusterStatus) -> Option<Vec<Revision>> {
+        let Action::Retry(CommitBody { commit, .. }) = self.action else {
+            return None;
+        };
+
+        let change = match self.on_commit {
+            Some(request) => ruling(request, self.facts).ok()?,
+            None => {
+                let ledger = status.reading()?.ledger()?;
+                let mut known = ledger
+                    .verdicts
+                    .iter()
+                    .map(|verdict| &verdict.commit)
+                    .chain(status.target());
+                ledger.retry_of(known.find(|known| known.has_id(commit))?).ok()?
+            }
+        };
+        match change {
+            LedgerChange::Retry(commits) => Some(commits),
+            _ => None,
+        }
+    }
 }
 
 impl Preview {
@@ -119,7 +144,10 @@ impl Preview {
             command: None,
             subject: match action {
                 Action::Heal(heal) => heal.path.as_ref().map(ToString::to_string),
-                _ => host_of(action).cloned(),
+                Action::Drain(DrainBody { host, .. }) | Action::RemoveHost(HostBody { host }) => {
+                    Some(host.clone())
+                }
+                _ => None,
             },
             reviewed: None,
         };
@@ -148,10 +176,19 @@ impl Preview {
             .unwrap_or_else(|_| Err(Problem::error("the plan was not ready in time")))
             .err();
 
-        let holds = status
-            .conditions
-            .iter()
-            .filter(|hold| preview.lifts(action, hold));
+        // A sync or a rollback sets the version, as a resume does.
+        let after = match (action, &preview.command) {
+            (Action::Sync(_) | Action::Rollback(_), Some(command)) => {
+                let resume = ResumeBody {
+                    version: Some(command.commit.to_string()),
+                    force: true,
+                    pause_only: false,
+                };
+                status.after(&Action::Resume(resume), Timestamp::now())
+            }
+            _ => status.after(action, Timestamp::now()),
+        };
+        let holds = status.conditions.iter().filter(|hold| !after.keeps(hold));
         let rows = holds.filter_map(|hold| status.hold_row(hold));
         let lifted = Vec::from_iter(rows.map(|row| phrase!("{} {}", row.label, row.sentence())));
         preview.lifted.extend(lifted);
@@ -241,15 +278,19 @@ impl Preview {
         status: &ClusterStatus,
     ) -> Result<(), Problem> {
         let action = proposal.action;
-        let answer = self.read_following(proposal, retried).await?;
+        let answer = self.read_following(proposal, retried, status).await?;
         let plan = plan_of(&answer);
-        let remaining = plan
-            .blockers()
-            .iter()
-            .filter(|blocker| !ends(action, blocker, status));
-        self.blockers = remaining.cloned().collect();
-
         let attempt = plan.attempt();
+
+        // The gates are asked again, of a copy of the cluster on which the action has had its effect.
+        let now = Timestamp::now();
+        let after = status.after(action, now);
+        if let Some(reading) = after.reading()
+            && plan.kind() != PlanKind::Drift
+        {
+            self.blockers = attempt.asked.again(plan.blockers(), reading.cluster(), now);
+        }
+
         let schedule = self.cluster.handle.schedule();
         let is_new =
             attempt.stays_at.or(attempt.commit).as_ref() != status.commit() || status.has(Kind::Applying);
@@ -258,14 +299,11 @@ impl Preview {
         } else {
             &[Kind::Stopped, Kind::HealingPaused]
         };
-        let holds = status
+        let holds = after
             .conditions
             .iter()
-            .filter(|hold| kinds.contains(&hold.kind()) && !self.lifts(action, hold));
+            .filter(|hold| kinds.contains(&hold.kind()));
         let mut waits = Vec::from_iter(holds.map(Condition::message));
-        if restores_pause(action, status) {
-            waits.push("host deploys were paused before the stop, and stay paused".into());
-        }
         if is_new && schedule.syncing == Syncing::Manual {
             waits.push("syncs are manual".into());
         }
@@ -291,11 +329,17 @@ impl Preview {
         &mut self,
         proposal: &Proposal<'_>,
         retried: Option<&Facts>,
+        status: &ClusterStatus,
     ) -> Result<Arc<Answer>, Problem> {
         let reader = Arc::clone(&self.cluster.reader);
         if let Action::Pause(PauseBody(Hold::Heal { path, .. })) = proposal.action {
             return reader.read_anew(Query::Drift(path.clone())).await;
         }
+
+        let plan = |preview| {
+            let retried = proposal.cleared_commits(status).unwrap_or_default();
+            reader.read_anew(Query::Plan(Planned::Sync(SyncPreview { retried, ..preview })))
+        };
         if let Some(request) = proposal.on_commit {
             let next = retried.and_then(|facts| {
                 facts.sync_target(facts.member(&self.cluster.name)?, None, Timestamp::now())
@@ -303,47 +347,22 @@ impl Preview {
             self.waits
                 .extend(next.as_ref().and_then(|next| Some(next.wait.as_ref()?.phrase())));
             let commit = next.as_ref().map_or(&request.commit, |next| &next.commit);
-            return reader
-                .read_anew(Query::Plan(Planned::Sync(SyncPreview::of_grant(
-                    request.action,
-                    commit,
-                ))))
-                .await;
+            return plan(SyncPreview::of_grant(request.action, commit)).await;
         }
 
         let fetching = SyncPreview {
             fetch: true,
             ..SyncPreview::default()
         };
-        match reader.read_anew(Query::Plan(Planned::Sync(fetching))).await {
+        match plan(fetching).await {
             Ok(answer) => Ok(answer),
             Err(problem) => {
                 self.warnings.push(phrase!(
                     "the branch may have newer commits: {}",
                     problem.message()
                 ));
-                reader.read_anew(Query::plan(None)).await
+                plan(SyncPreview::default()).await
             }
-        }
-    }
-
-    fn lifts(&self, action: &Action, hold: &Condition) -> bool {
-        match (action, hold) {
-            (Action::Resume(resume), Condition::Stopped(_)) => !resume.only_ends_pause(),
-            (Action::Sync(_) | Action::Rollback(_), Condition::Stopped(_)) => {
-                self.command.as_ref().is_some_and(|it| it.overrides.force.stop)
-            }
-            (Action::Resume(_) | Action::Sync(_) | Action::Rollback(_), Condition::HostsPaused)
-            | (Action::Unpin, Condition::Pinned(_))
-            | (Action::Pause(PauseBody(Hold::Sync { .. })), Condition::SyncsPaused(_)) => true,
-            (Action::Pause(PauseBody(Hold::Heal { path, .. })), Condition::HealingPaused(pause)) => {
-                let Hold::Heal { path: paused, .. } = &pause.hold else {
-                    return false;
-                };
-                path.as_ref()
-                    .is_none_or(|path| paused.as_ref().is_some_and(|it| it.is_within(path)))
-            }
-            _ => false,
         }
     }
 
@@ -465,44 +484,6 @@ async fn current_status(cluster: &Cluster) -> Result<ClusterStatus, Problem> {
         known.outage = None;
         known.advance((**reading).clone(), Timestamp::now(), known.read_order);
     }))
-}
-
-/// Returns whether a resume puts back the pause of the hosts that a stop has replaced.
-fn restores_pause(action: &Action, status: &ClusterStatus) -> bool {
-    let Some(Condition::Stopped(Some(note))) = status.find(Kind::Stopped) else {
-        return false;
-    };
-    matches!(action, Action::Resume(resume) if resume.version.is_none())
-        && note.replaced.as_deref() == Some("false")
-}
-
-fn host_of(action: &Action) -> Option<&String> {
-    match action {
-        Action::Drain(drain) => Some(&drain.host),
-        Action::RemoveHost(removal) => Some(&removal.host),
-        _ => None,
-    }
-}
-
-/// Returns whether an action removes the cause of a blocker.
-fn ends(action: &Action, blocker: &Blocker, status: &ClusterStatus) -> bool {
-    let host = host_of(action);
-    match (action, blocker) {
-        (Action::Resume(_), Blocker::Stopped { .. }) | (Action::Unpin, Blocker::Pinned { .. }) => true,
-        // The stage's decision after the retry has chosen the commit.
-        (Action::Retry(retry), Blocker::Withheld(_))
-            if retry.stage.is_some() || status.known.stage_news.is_some() =>
-        {
-            true
-        }
-        (Action::Retry(retry), Blocker::Withheld(withheld)) => {
-            blocker.code() == Code::FAILED_COMMIT
-                && (withheld.commit.has_id(&retry.commit) || status.can_return_to(withheld.commit.as_str()))
-        }
-        (_, Blocker::NotConverged { host: lagging, .. }) => Some(lagging) == host,
-        (_, Blocker::Absent(Absence::Missing(missing))) => missing.iter().all(|it| Some(&it.name) == host),
-        _ => false,
-    }
 }
 
 /// Returns why an action would not have the expected effect on a cluster, as a sentence about it.

@@ -9,9 +9,9 @@ use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{Intent, Observed, Phrase, RecordFault, Relation, Revision, Zxid, history, phrase};
 
-use super::Target;
-use super::undone::{ADDITION_NEEDS_RETRY, Recurrence, UndoneChange};
+use super::undone::{ADDITION_NEEDS_RETRY, UndoneChange};
 use super::withheld::Withheld;
+use super::{CommitFacts, Target};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]
@@ -57,8 +57,8 @@ pub struct Admission {
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.
     pub closed: Option<(String, LiftBlocker)>,
-    /// Why this configuration may not sync the cluster, with the remedy.
-    pub unguarded: Option<(String, LiftBlocker)>,
+    /// Why this configuration may not sync the cluster, each reason with its remedy.
+    pub unguarded: Vec<(String, LiftBlocker)>,
     /// The recorded safeguards that this configuration lacks. The operation honors them as far as it can.
     pub lacking: Vec<Safeguard>,
     /// For a preview: the author, the time and the reason of a stored stop that the sync would apply first.
@@ -70,15 +70,9 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Returns why `target` may not be deployed, if so; `digest` returns the digest of its tree.
-    pub fn refusal(
-        &self,
-        reading: &ClusterReading,
-        target: &Target,
-        intent: Intent,
-        recurrences: &[Recurrence],
-        digest: impl Fn() -> Option<String>,
-    ) -> Option<Withheld> {
+    /// Returns why a commit may not be deployed, if so.
+    pub fn refusal(&self, reading: &ClusterReading, facts: &CommitFacts, intent: Intent) -> Option<Withheld> {
+        let target = &facts.target;
         let commit = &target.revision;
         let current = reading.current();
         let refused = |why: &str| Withheld {
@@ -132,7 +126,7 @@ impl Admission {
                 if is_repair || self.retried.contains(commit) {
                     return None;
                 }
-                let why = self.inherited_failure(reading, recurrences, digest)?;
+                let why = self.inherited_failure(reading, facts)?;
                 Some(Withheld {
                     commit: commit.clone(),
                     why,
@@ -165,15 +159,9 @@ impl Admission {
     }
 
     /// Returns why a commit would repeat the failure of another one.
-    fn inherited_failure(
-        &self,
-        reading: &ClusterReading,
-        recurrences: &[Recurrence],
-        digest: impl Fn() -> Option<String>,
-    ) -> Option<Phrase> {
-        let whole = recurrences.iter().find(|recurrence| recurrence.is_whole);
-        if !self.failed_trees.is_empty()
-            && let Some(digest) = digest()
+    fn inherited_failure(&self, reading: &ClusterReading, facts: &CommitFacts) -> Option<Phrase> {
+        let whole = facts.recurrences.iter().find(|recurrence| recurrence.is_whole);
+        if let Some(digest) = &facts.digest
             && let Some((failed, _)) = self
                 .failed_trees
                 .iter()
@@ -203,7 +191,7 @@ impl Admission {
 }
 
 /// Returns why a heal may not run: after a rollback, its commit is a step forward that no other gate refuses.
-pub(crate) fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option<Withheld> {
+pub(super) fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option<Withheld> {
     let commit = &target.revision;
     let is_there = reading.current().as_ref() == Some(commit)
         || reading.version().is_ok_and(|version| version.is(commit))

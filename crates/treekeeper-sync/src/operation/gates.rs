@@ -9,7 +9,7 @@ use super::evaluate::{Deployment, Evaluated, Subject};
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
-use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
+use crate::gate::{self, Absence, Blocker, CommitFacts, MissingHost};
 
 /// How long a command relies on the pauses that it read when it started.
 const PAUSES_AGE_MAX: SignedDuration = SignedDuration::from_secs(2);
@@ -47,24 +47,17 @@ pub(crate) fn check_commit(
     let deployment = commit.deployment(reading);
     let versions = deployment.versions;
 
-    let mut blockers = deployment.blockers(run.shell.now());
-    blockers.extend(deployment.lost_files());
-    // The sync may only have to record a commit with the same tree, or a new branch name.
-    let keeps_version =
-        versions.stays_at().is_some() || (versions.changes_branch() && versions.is_finished());
-    if keeps_version && !versions.compares_at_equal_version() {
-        // The version does not change, so unconverged hosts do not block the sync.
-        blockers.retain(|blocker| !blocker.is_of_hosts());
-    }
-    if blockers.is_empty() {
+    let is_plan = deployment.options.mode == Mode::Plan;
+    // A sync at an equal version runs none of these gates.
+    if is_plan && versions.is_already_deployed() && !versions.changes_branch() {
         return Ok(());
     }
 
-    if deployment.options.mode == Mode::Plan {
-        // A sync at an equal version runs none of these gates.
-        if !versions.is_already_deployed() || versions.changes_branch() {
-            run.receipt.blockers.extend(blockers);
-        }
+    run.receipt.asked = reading.ask(Some(deployment.facts()), run.shell.now());
+    let mut blockers = run.receipt.asked.answer.clone();
+    blockers.extend(deployment.lost_files());
+    if is_plan || blockers.is_empty() {
+        run.receipt.blockers = blockers;
         return Ok(());
     }
 
@@ -116,48 +109,27 @@ pub(crate) fn check_edit(reading: &Reading<'_>) -> Result<(), End> {
 }
 
 impl Deployment<'_> {
-    fn blockers(&self, now: Timestamp) -> Vec<Blocker> {
-        let policy = self.policy;
-        let rules = &self.context.hosts;
-        let mut blockers = gate::blockers(self.cluster, self.target, policy, rules, now);
+    fn facts(&self) -> CommitFacts {
+        let versions = self.versions;
         let digest = || {
-            let digest = self
-                .versions
+            let digest = versions
                 .digest
                 .cloned()
                 .unwrap_or_else(|| TreeDigest::of(self.desired));
-            Some(digest.force().to_owned())
+            digest.force().to_owned()
         };
-        let withheld = self.options.admission.refusal(
-            self.cluster,
-            self.target,
-            policy.intent,
-            self.recurrences,
-            digest,
-        );
-        // This is a blocker of its own, since its override must not hide that the commit has failed.
-        let unguarded = self
-            .options
-            .admission
-            .unguarded
-            .clone()
-            .map(|(why, lift)| Withheld {
-                commit: self.target.revision.clone(),
-                why: why.into(),
-                lift,
-            });
-        blockers.splice(..0, withheld.map(Blocker::Withheld));
-        blockers.extend(unguarded.map(Blocker::Withheld));
-        if let Some(automatic) = &self.options.admission.automatic
-            && let Some(pauses) = &self.options.admission.pauses
-        {
-            let paused = automatic.refusal(&self.target.revision, self.cluster, pauses);
-            blockers.splice(..0, paused.map(Blocker::Withheld));
+
+        // The sync may only have to record a commit with the same tree, or a new branch name.
+        let only_notes =
+            versions.stays_at().is_some() || (versions.changes_branch() && versions.is_finished());
+        CommitFacts {
+            target: self.target.clone(),
+            hosts: self.context.hosts.clone(),
+            recurrences: self.recurrences.to_vec(),
+            digest: (!self.options.admission.failed_trees.is_empty()).then(digest),
+            is_heal: self.options.reverts.is_some(),
+            keeps_version: only_notes && !versions.compares_at_equal_version(),
         }
-        if self.options.reverts.is_some() && blockers.is_empty() {
-            blockers.extend(gate::replaced_before_heal(self.cluster, self.target).map(Blocker::Withheld));
-        }
-        blockers
     }
 
     /// Records when a sync first found a host missing, which the host's agent cannot do.

@@ -2,13 +2,15 @@
 
 pub mod unusable;
 
+use std::sync::Arc;
+
 use treekeeper_model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
 
 use self::unusable::unusable;
 use super::run::{End, LastSync, Run};
 use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
-use crate::gate::{self, Blocker, Policy};
+use crate::gate::{self, Admission, Asked, Blocker, CommitFacts, Policy, Question};
 
 /// The cluster as an operation has read it last.
 #[derive(Clone)]
@@ -19,6 +21,7 @@ pub struct Reading<'a> {
     pub policy: Policy,
     /// The data version of `/hosts`, if it was None before the operation began.
     stop_seen: Option<DataVersion>,
+    admission: Arc<Admission>,
 }
 
 /// Reads the cluster for the first time.
@@ -54,6 +57,7 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         cluster,
         policy: operation.options.policy.clone(),
         stop_seen,
+        admission: Arc::new(operation.options.admission.clone()),
     };
     reading.record(run);
     run.first_read = LastSync::of(&reading.cluster);
@@ -69,7 +73,6 @@ impl Reading<'_> {
         }
         self.cluster = cluster;
         self.record(run);
-        run.receipt.blockers.clear();
         self.check_stop(run)
     }
 
@@ -89,35 +92,34 @@ impl Reading<'_> {
         }
     }
 
+    /// Asks the gates that need no tree; without a commit, only those of the whole cluster.
+    pub(crate) fn ask(&self, commit: Option<CommitFacts>, now: Timestamp) -> Arc<Asked> {
+        let question = Question {
+            policy: self.policy.clone(),
+            admission: Arc::clone(&self.admission),
+            stop_seen: self.stop_seen,
+            commit,
+        };
+        Arc::new(Asked::of(&self.cluster, question, now))
+    }
+
     /// Ends the operation if ALL STOP holds or the cluster was restored. A plan only reports both, and `--force` a stop.
     fn check_stop(&self, run: &mut Run<'_>) -> Result<(), End> {
-        let cluster = &self.cluster;
-        let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
-        // A preview also reports a stored stop, which a real sync would have applied to `/hosts` first.
-        let stored = self
-            .operation
-            .options
-            .admission
-            .stored_stop
-            .clone()
-            .map(|note| Blocker::Stopped {
-                note: Some(note.into()),
-                since: None,
-                hosts: Vec::new(),
-            });
-        let blocker = gate::stopped(cluster, &self.policy, self.stop_seen).or(stored);
-        let restored = self.operation.options.admission.seen.blocker(cluster);
-
+        run.receipt.asked = self.ask(None, run.shell.now());
         if self.operation.options.mode == Mode::Plan {
-            run.receipt.blockers.extend(blocker.into_iter().chain(restored));
+            run.receipt.blockers.clone_from(&run.receipt.asked.answer);
             return Ok(());
         }
+
         // A stop that `--force` overrides is logged only once; one that ends the operation always is.
-        if is_stopped && (blocker.is_some() || !run.logged.stop) {
+        let blocker = run.receipt.asked.answer.first().cloned();
+        let is_refused = matches!(blocker, Some(Blocker::Stopped { .. }));
+        if self.cluster.version() == Ok(ClusterVersion::Stop) && (is_refused || !run.logged.stop) {
             run.logged.stop = true;
             run.shell.log(Event::AllStop);
         }
-        blocker.or(restored).map_or(Ok(()), |blocker| Err(blocker.into()))
+
+        blocker.map_or(Ok(()), |blocker| Err(blocker.into()))
     }
 
     /// Restores the grants that an operator gave for this commit before a sync of it was interrupted.

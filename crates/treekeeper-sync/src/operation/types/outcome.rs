@@ -20,7 +20,7 @@ use treekeeper_solr::{NeededReload, SchemaFinding};
 use treekeeper_treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
-use crate::gate::Blocker;
+use crate::gate::{Asked, Blocker};
 use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
 
 /// The time after which a running fetch is reported, since its timeout can take minutes.
@@ -208,6 +208,8 @@ pub struct Receipt {
     pub removes_added_roots: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
     pub blockers: Vec<Blocker>,
+    /// The last question to the gates that need no tree.
+    pub asked: Arc<Asked>,
     /// The blockers behind those of a refusal, which the sync would meet once they are overridden.
     pub later_blockers: Vec<Blocker>,
     /// The operator's options, which hints repeat.

@@ -107,7 +107,7 @@ pub async fn sync<S: Service>(
                 .warnings
                 .push(format!("cannot record the commit's failure: {why}"));
         }
-        if receipt.transactions == 0
+        if receipt.writes.transactions == 0
             && let Some(facts) = &facts
         {
             // If this fails, the leader's next poll retries.

@@ -47,7 +47,7 @@ pub async fn run<S: Service>(
     let is_untouched = matches!(
         receipt.outcome,
         Outcome::InSync | Outcome::Refused(_) | Outcome::LockHeld(_)
-    ) && receipt.transactions == 0;
+    ) && receipt.writes.transactions == 0;
     if is_untouched
         && let Err(problem) = pauses::update(run.connection.session(), |pauses| pauses.without(&pause)).await
     {

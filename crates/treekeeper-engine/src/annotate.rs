@@ -13,7 +13,7 @@ use super::{RepositorySource, without_effect};
 /// Returns whether [`annotate`] has anything to look up.
 pub(super) fn needs_annotation(receipt: &Receipt) -> bool {
     let has_lost_files =
-        receipt.sources.is_empty() && matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Planned);
+        receipt.files.sources.is_empty() && matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Planned);
     let is_change = is_change_with_mounts(receipt) || without_effect::compared_commits(receipt).is_some();
     receipt.revision.is_some() && (has_lost_files || is_change)
 }
@@ -43,7 +43,7 @@ pub(super) fn annotate(receipt: &mut Receipt, source: &mut RepositorySource, rul
 
     if is_change_with_mounts(receipt) {
         let added = added_files(receipt, &revision, mirror);
-        let warning = unmounted_warning(&receipt.mounts, added.iter().map(String::as_str));
+        let warning = unmounted_warning(&receipt.files.mounts, added.iter().map(String::as_str));
         receipt.warnings.extend(warning);
     }
 }
@@ -52,7 +52,7 @@ pub(super) fn annotate(receipt: &mut Receipt, source: &mut RepositorySource, rul
 fn added_files(receipt: &Receipt, revision: &Revision, mirror: &Mirror) -> Vec<String> {
     let Some(base) = deployed(receipt) else {
         // In a first sync every file is new. They are listed only for a `leaves` directory, which skips silently.
-        if !receipt.mounts.iter().any(|mount| mount.is_of_directory) {
+        if !receipt.files.mounts.iter().any(|mount| mount.is_of_directory) {
             return Vec::new();
         }
         let directory = spelled(&mirror.directory());
@@ -72,7 +72,7 @@ fn added_files(receipt: &Receipt, revision: &Revision, mirror: &Mirror) -> Vec<S
 }
 
 fn deployed(receipt: &Receipt) -> Option<Revision> {
-    receipt.from.as_ref().and_then(ClusterVersion::revision)
+    receipt.before.from.as_ref().and_then(ClusterVersion::revision)
 }
 
 /// Returns whether the receipt is the plan or the sync of a commit with mounts that is not deployed yet.
@@ -81,5 +81,5 @@ fn is_change_with_mounts(receipt: &Receipt) -> bool {
         receipt.outcome,
         Outcome::Planned | Outcome::Applied | Outcome::InSync
     );
-    has_plan && receipt.revision != deployed(receipt) && !receipt.mounts.is_empty()
+    has_plan && receipt.revision != deployed(receipt) && !receipt.files.mounts.is_empty()
 }

@@ -276,6 +276,7 @@ impl Driver<'_> {
         };
         if let (Some(branch), Some(commit)) = (receipt.branch.clone(), receipt.revision.clone()) {
             let deployed = receipt
+                .before
                 .from
                 .as_ref()
                 .and_then(ClusterVersion::revision)

@@ -17,8 +17,9 @@ use super::file_effects::{ChangedFile, ClusterFiles, Effect};
 
 /// Returns the last synced commit and the new one, if the receipt should name the files that differ.
 pub(super) fn compared_commits(receipt: &Receipt) -> Option<[Revision; 2]> {
-    let commits = [receipt.last_synced.clone()?, receipt.revision.clone()?];
-    let is_deployment = receipt.outcome.is_success() && !receipt.is_rollback && !receipt.sources.is_empty();
+    let commits = [receipt.before.last_synced.clone()?, receipt.revision.clone()?];
+    let is_deployment =
+        receipt.outcome.is_success() && !receipt.is_rollback && !receipt.files.sources.is_empty();
     (is_deployment && commits[0] != commits[1]).then_some(commits)
 }
 
@@ -40,7 +41,7 @@ pub(super) fn name_files(
         return Ok(());
     }
 
-    let cluster = ClusterFiles::new(source, &receipt.sources, &receipt.mounts)?;
+    let cluster = ClusterFiles::new(source, &receipt.files.sources, &receipt.files.mounts)?;
     let files = cluster.changes(source, [&old, &new], rules)?;
     let overridden = files.iter().filter(|file| file.effect == Effect::Overridden);
     let overridden = Vec::from_iter(overridden.map(|file| file.name.as_str()));

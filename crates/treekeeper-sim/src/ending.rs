@@ -85,8 +85,10 @@ pub fn cause(receipt: &Receipt) -> Option<Cause> {
     match failure.code? {
         Code::DEADLINE => Some(Cause::Deadline),
         Code::PLAN_STALE if advises(Retry::AfterStoppingOtherWriter) => Some(Cause::Conflicts),
-        Code::SESSION_LOST if advises(Retry::AtOnce) && !receipt.is_superseded => Some(Cause::BeforeWriting),
-        Code::INTERRUPTED | Code::DENIED | Code::LOCK_LOST if receipt.applied_part.is_none() => {
+        Code::SESSION_LOST if advises(Retry::AtOnce) && !receipt.writes.is_superseded => {
+            Some(Cause::BeforeWriting)
+        }
+        Code::INTERRUPTED | Code::DENIED | Code::LOCK_LOST if receipt.writes.applied_part.is_none() => {
             Some(Cause::BeforeWriting)
         }
         _ => None,
@@ -121,7 +123,7 @@ pub fn count(world: &World, ending: Ending, receipt: &Receipt) {
     {
         world.count("drift kept");
     }
-    if ending == Ending::Applied && receipt.transactions > 1 {
+    if ending == Ending::Applied && receipt.writes.transactions > 1 {
         world.count("applied in batches");
     }
 }

@@ -118,8 +118,14 @@ impl PlanFacts {
             return None;
         }
         let plan = receipt.plan.as_ref()?;
-        let is_drift =
-            |place| receipt.origins.as_ref().and_then(|origins| origins.at(place)) == Some(Origin::Drift);
+        let is_drift = |place| {
+            receipt
+                .preview
+                .origins
+                .as_ref()
+                .and_then(|origins| origins.at(place))
+                == Some(Origin::Drift)
+        };
         let of_commit = (0..plan.changes.len()).filter(|place| !is_drift(*place));
 
         // A backup holds exactly the data that git cannot restore.
@@ -128,7 +134,7 @@ impl PlanFacts {
             .as_ref()
             .is_some_and(|backup| backup.znodes + backup.not_saved > 0);
         let is_of_commit =
-            plan.changes.is_empty() || receipt.origins.as_ref().is_some_and(|it| !it.has_drift());
+            plan.changes.is_empty() || receipt.preview.origins.as_ref().is_some_and(|it| !it.has_drift());
 
         Some(PlanFacts {
             changes: of_commit.count() + plan.acls.changes.len(),

@@ -32,7 +32,7 @@ pub fn write(
 ) -> Result<(), Problem> {
     let no_plan = || Problem::error("there is no plan to save");
     let plan = receipt.plan.as_ref().ok_or_else(no_plan)?;
-    let base = receipt.base.as_ref().ok_or_else(no_plan)?;
+    let base = receipt.preview.base.as_ref().ok_or_else(no_plan)?;
     let revision = receipt.revision.as_ref().ok_or_else(no_plan)?;
 
     // Refuse a plan from another branch than the cluster follows. A saved plan names only its commit, so

@@ -49,7 +49,7 @@ impl Syncer {
     }
 
     /// Returns the safeguards of the configuration, with the drift mode that a daemon's flag may have set.
-    pub(crate) fn safeguards(&self) -> Safeguards {
+    pub fn safeguards(&self) -> Safeguards {
         let mut safeguards = self.safeguards.clone();
         safeguards.list.extend(self.policy.drift_safeguard());
         safeguards.list.sort();
@@ -84,7 +84,7 @@ impl Syncer {
             }
         }
         // A restore that loses only this write must be noticed too.
-        if let (Some(memory), Some(written)) = (&self.memory, receipt.written_generation) {
+        if let (Some(memory), Some(written)) = (&self.memory, receipt.writes.written_generation) {
             memory.note_generation(written, GenerationOrigin::Current);
         }
     }

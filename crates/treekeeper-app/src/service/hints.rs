@@ -22,12 +22,12 @@ impl ClusterService {
         requested: SyncBody,
         run: &mut Run<'_>,
     ) {
-        receipt.requested = requested;
+        receipt.guidance.requested = requested;
         if !receipt.found_blockers().is_empty() {
             let attempt = self.with_all_blockers(receipt, command, run).await;
             let conditions = Box::pin(self.incident(run)).await.map(|status| status.conditions);
-            receipt.next_steps = Some(next::after_refusal(attempt, &conditions.unwrap_or_default()));
-        } else if receipt.needs_repair && command == Command::Plan {
+            receipt.guidance.next_steps = Some(next::after_refusal(attempt, &conditions.unwrap_or_default()));
+        } else if receipt.preview.needs_repair && command == Command::Plan {
             self.add_drift_steps(receipt, SyncCommand::of(receipt, command), run)
                 .await;
         } else if command == Command::Plan {
@@ -36,9 +36,9 @@ impl ClusterService {
             let status = Box::pin(self.incident(run))
                 .await
                 .filter(|status| status.has(Kind::SearchFails));
-            receipt.next_steps = status.map(|status| status.steps());
+            receipt.guidance.next_steps = status.map(|status| status.steps());
         } else if matches!(receipt.follow_up.end, FollowUpEnd::Refused(_)) && command != Command::Rollback {
-            receipt.next_steps = Box::pin(self.incident(run)).await.map(|status| status.steps());
+            receipt.guidance.next_steps = Box::pin(self.incident(run)).await.map(|status| status.steps());
         }
     }
 
@@ -58,21 +58,21 @@ impl ClusterService {
                 .iter()
                 .any(|known| known.lift() == blocker.lift())
         };
-        receipt.later_blockers = planned
+        receipt.guidance.later_blockers = planned
             .blockers
             .iter()
             .filter(|blocker| !is_known(blocker))
             .cloned()
             .collect();
-        planned.blockers = [&refused.blockers[..], &receipt.later_blockers].concat();
-        planned.requested = receipt.requested.clone();
+        planned.blockers = [&refused.blockers[..], &receipt.guidance.later_blockers].concat();
+        planned.guidance.requested = receipt.guidance.requested.clone();
         Attempt::of(&planned, command)
     }
 
     async fn plan_again(&self, receipt: &Receipt, command: Command, run: &mut Run<'_>) -> Option<Receipt> {
         let SyncBody {
             revision, overrides, ..
-        } = &receipt.requested;
+        } = &receipt.guidance.requested;
         let request = match (command, revision) {
             (Command::Rollback, Some(target)) => {
                 let (revision, _) = rollback::resolve(target, run.connection.session()).await.ok()?;
@@ -119,7 +119,7 @@ impl ClusterService {
                 .await
                 .map(|planned| planned.blockers);
             repair = repair.and_then(|repair| repair.overriding(blockers.as_ref()?));
-            comparison.later_blockers = blockers.unwrap_or_default();
+            comparison.guidance.later_blockers = blockers.unwrap_or_default();
         }
         self.add_drift_steps(comparison, repair, run).await;
     }
@@ -132,21 +132,21 @@ impl ClusterService {
                 .await
                 .is_some_and(|status| status.failed_tree().is_none());
         let repair = if is_sound { repair } else { None };
-        let steps = next::for_drift(&receipt.ignorable, repair);
-        receipt.next_steps = Some(steps);
+        let steps = next::for_drift(&receipt.preview.ignorable, repair);
+        receipt.guidance.next_steps = Some(steps);
     }
 
     /// Adds the step after a plan without blockers, unless it is of a commit under review.
     async fn add_steps_of_plan(&self, receipt: &mut Receipt, run: &mut Run<'_>) {
-        if receipt.requested.revision.is_some() || receipt.is_of_other_branch {
+        if receipt.guidance.requested.revision.is_some() || receipt.is_of_other_branch {
             return;
         }
         if needs_another_commit(&receipt.outcome) {
-            receipt.next_steps = Some(vec![push_fix()]);
+            receipt.guidance.next_steps = Some(vec![push_fix()]);
         } else if matches!(receipt.outcome, Outcome::Planned)
             && let Some(status) = Box::pin(self.incident(run)).await
         {
-            receipt.next_steps = Some(next::after_plan(receipt, &status.conditions));
+            receipt.guidance.next_steps = Some(next::after_plan(receipt, &status.conditions));
         }
     }
 }

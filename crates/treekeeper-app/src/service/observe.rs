@@ -318,8 +318,8 @@ impl ClusterService {
         }
         match Compared::of(reading.cluster()) {
             Ok(_) if receipt.is_overtaken => Some((Drift::Unknown(UnknownDrift::overtaken()), Vec::new())),
-            Ok(deployed) => Some((Drift::measured_from(&deployed, &receipt)?, receipt.warnings)),
-            Err(reason) => Some((Drift::Unknown(reason), receipt.warnings)),
+            Ok(deployed) => Some((Drift::measured_from(&deployed, &receipt)?, receipt.all_warnings())),
+            Err(reason) => Some((Drift::Unknown(reason), receipt.all_warnings())),
         }
     }
 

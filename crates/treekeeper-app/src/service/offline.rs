@@ -47,8 +47,8 @@ impl ClusterService {
         );
         let commits = repository.commits(receipt.revision.as_ref().map(Revision::as_str));
         receipt.subject = commits.into_values().next().map(|commit| commit.subject);
-        receipt.requested.revision.clone_from(&preview.revision);
-        receipt.requested.overrides = preview.overrides.clone();
+        receipt.guidance.requested.revision.clone_from(&preview.revision);
+        receipt.guidance.requested.overrides = preview.overrides.clone();
 
         let mut plan = MaskedPlan::new(receipt, PlanKind::Pending, random_key());
         plan.against = Some(SnapshotReport::of(snapshot, Timestamp::now()));

@@ -43,7 +43,7 @@ impl ActionResult {
 
     fn is_idle(&self) -> bool {
         self.receipt().is_some_and(|receipt| {
-            receipt.transactions == 0
+            receipt.writes.transactions == 0
                 && matches!(
                     receipt.outcome,
                     Outcome::InSync | Outcome::Invalid(_) | Outcome::Failed(_)
@@ -79,7 +79,7 @@ impl Audit {
             Audit::Always => true,
             Audit::UnlessIdle => !result.is_idle(),
             Audit::IfZnodesChanged => result.receipt().is_some_and(|receipt| {
-                receipt.transactions > 0 && receipt.plan.as_ref().is_some_and(|plan| !plan.is_empty())
+                receipt.writes.transactions > 0 && receipt.plan.as_ref().is_some_and(|plan| !plan.is_empty())
             }),
             Audit::Never => false,
         }

@@ -491,7 +491,7 @@ impl ClusterService {
         if trigger == self.operator {
             self.add_next_steps(&mut receipt, command, requested, run).await;
         } else {
-            receipt.requested = requested;
+            receipt.guidance.requested = requested;
         }
         Ok((receipt, kind))
     }

@@ -103,7 +103,7 @@ impl ClusterService {
         }));
         let edited = edited_schemas(&mut source, [&base, &head], &settings.read_limits())?;
         if let Some(plan) = &receipt.plan {
-            let uncompared = solr::uncompared_schemas(plan, &receipt.mounts, &edited);
+            let uncompared = solr::uncompared_schemas(plan, &receipt.files.mounts, &edited);
             receipt.warnings.extend(uncompared);
         }
         if commits.is_own_base() {
@@ -121,7 +121,7 @@ impl ClusterService {
             first_mounts::suggest(failure, &source.files_of_first_layer(&head)?);
         }
         commits.rename(&mut receipt);
-        receipt.requested.overrides = preview.overrides.clone();
+        receipt.guidance.requested.overrides = preview.overrides.clone();
 
         let mut plan = MaskedPlan::new(receipt, PlanKind::Pending, random_key());
         plan.is_checked = preview.check;
@@ -170,7 +170,7 @@ fn without_plan(planned: Receipt, fault: &str) -> Receipt {
         format!("the files are valid, but cannot be compared with those of the base, which are not: {fault}");
     Receipt {
         outcome: Outcome::Planned,
-        warnings: [vec![warning], planned.warnings].concat(),
+        warnings: [vec![warning], planned.all_warnings()].concat(),
         secrets: planned.secrets,
         ..Receipt::default()
     }

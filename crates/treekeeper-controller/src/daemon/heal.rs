@@ -9,7 +9,6 @@ use treekeeper_reconciler::{Event, HealScope, Heals};
 use treekeeper_report::ending;
 use treekeeper_status::Attempt;
 use treekeeper_status::drift::Compared;
-use treekeeper_status::outcome::reasons;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
@@ -148,7 +147,7 @@ impl<P: Process> Daemon<P> {
         if receipt.has_yielded_to_pause() {
             return Ok(receipt);
         }
-        if receipt.transactions > 0 {
+        if receipt.writes.transactions > 0 {
             // Even a transaction without a reply may have reverted the changes.
             self.replica.heals = Some(heals);
         }

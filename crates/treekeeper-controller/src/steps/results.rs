@@ -241,7 +241,7 @@ pub(super) async fn log_optional(
 /// Returns the commit that is deployed after an operation.
 pub fn commit_of(receipt: &Receipt) -> Option<Revision> {
     let synced = receipt.stays_at.clone().or(receipt.revision.clone());
-    synced.or_else(|| receipt.from.as_ref()?.revision())
+    synced.or_else(|| receipt.before.from.as_ref()?.revision())
 }
 
 /// Returns the outcome of an operation's steps when another process has run them.

@@ -82,7 +82,9 @@ impl<S: Service> Watch<'_, S> {
             .flat_map(|owed| owed.reloads())
             .filter(|reload| reload.never_loaded)
         {
-            receipt.forget_findings(&reload.configset);
+            receipt
+                .schema_findings
+                .retain(|finding| finding.configset != reload.configset.as_str());
         }
 
         let ended = Conclusion::of_receipt(&receipt, Command::Sync, "Rolled back");

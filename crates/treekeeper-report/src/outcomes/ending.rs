@@ -120,10 +120,10 @@ impl Ending {
             outcome: word(&receipt.outcome),
             reasons: sentences(receipt),
             codes: codes(receipt),
-            warnings: [&receipt.warnings, &receipt.notes]
+            warnings: receipt
+                .all_warnings()
                 .into_iter()
-                .flatten()
-                .cloned()
+                .chain(receipt.notes.clone())
                 .chain(follow_up::manual_reloads(receipt))
                 .chain(receipt.unchecked())
                 .chain(receipt.unfollowed.clone())
@@ -141,7 +141,7 @@ impl Ending {
             commit: receipt.revision.clone(),
             branch: receipt.branch.clone(),
             stays_at: receipt.stays_at.clone(),
-            check: receipt.server_check.as_ref().map(ServerCheck::of),
+            check: receipt.preview.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {
                 Outcome::LockHeld(held) => held.holder.as_ref().map(CandidateReport::of),
                 _ => None,
@@ -193,7 +193,7 @@ pub fn ended(receipt: &Receipt) -> reconciler::Ending {
 
 /// Returns the messages about an operation's outcome, worded for `command`.
 pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
-    let mut lines: Vec<Line> = receipt.warnings.iter().cloned().map(Line::Warning).collect();
+    let mut lines: Vec<Line> = receipt.all_warnings().into_iter().map(Line::Warning).collect();
     if matches!(receipt.outcome, Outcome::Planned) {
         lines.extend(follow_up::manual_reloads(receipt).map(Line::Warning));
     }
@@ -237,10 +237,10 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
         lines.push(Line::refused(code, text));
         lines.extend(details.iter().map(|line| Line::Text(format!("  {line}"))));
     }
-    if !receipt.later_blockers.is_empty() {
+    if !receipt.guidance.later_blockers.is_empty() {
         lines.extend(listing(
             "The operation would also be blocked by:",
-            &receipt.later_blockers,
+            &receipt.guidance.later_blockers,
         ));
     }
     lines.extend(to_allow(receipt.acceptable_allowances(), false));
@@ -261,7 +261,7 @@ pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>, is_of
 
 /// Returns the next steps for a receipt's blockers.
 pub(crate) fn steps(receipt: &Receipt, command: Command) -> Vec<Step> {
-    match &receipt.next_steps {
+    match &receipt.guidance.next_steps {
         Some(steps) => steps.clone(),
         None if receipt.found_blockers().is_empty() => Vec::new(),
         None => next::after_refusal(Attempt::of(receipt, command), &[]),

@@ -40,7 +40,7 @@ pub fn planned_reloads(reloads: &[NeededReload]) -> Option<String> {
 
 /// Returns what an automatic rollback has left or overwritten.
 pub fn of_rollback(rollback: &Receipt) -> Vec<Line> {
-    let warnings = rollback.warnings.iter().cloned().map(Line::Warning);
+    let warnings = rollback.all_warnings().into_iter().map(Line::Warning);
     warnings.chain(crate::cluster::backup::backup(rollback)).collect()
 }
 
@@ -75,7 +75,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         FollowUpEnd::Owed(_) if receipt.follow_up.is_left_to_others => Some(Line::hint(LEFT_HINT)),
         FollowUpEnd::Owed(_)
             if receipt.outcome.is_success()
-                && receipt.next_steps.is_some()
+                && receipt.guidance.next_steps.is_some()
                 && receipt.follow_up.rollback.is_none() =>
         {
             None
@@ -88,7 +88,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         _ => None,
     });
     if receipt.outcome.is_success() && receipt.follow_up.end != FollowUpEnd::Done {
-        lines.extend(receipt.next_steps.iter().flatten().map(Line::of_step));
+        lines.extend(receipt.guidance.next_steps.iter().flatten().map(Line::of_step));
     }
     lines
 }

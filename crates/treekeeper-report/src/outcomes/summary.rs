@@ -83,7 +83,7 @@ pub fn drift_notes(receipt: &Receipt) -> Vec<Line> {
 /// Returns the warnings and notes about an operation's writes, followed by their summary.
 fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
-    if receipt.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
+    if receipt.before.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
         lines.push(Line::Warning(
             "the cluster version was changed manually after the last sync".to_owned(),
         ));
@@ -239,7 +239,7 @@ fn not_compared(receipt: &Receipt) -> Option<Phrase> {
 /// Returns the note that a sync would not make the changes of a plan, if that is so.
 pub(crate) fn needs_repair(receipt: &Receipt) -> Option<Line> {
     let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref())?;
-    receipt.needs_repair.then(|| {
+    receipt.preview.needs_repair.then(|| {
         Line::Text(format!(
             "note: the cluster is already at {at:.12}, so these changes are drift, which a plain sync does \
              not revert"
@@ -273,7 +273,7 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         .as_ref()
         .map(|revision| format!(" to {revision:.12}"))
         .unwrap_or_default();
-    let transactions = match receipt.transactions {
+    let transactions = match receipt.writes.transactions {
         0 => String::new(),
         1 => " in 1 transaction".to_owned(),
         several => format!(" in {several} transactions"),

@@ -125,11 +125,11 @@ impl MaskedPlan {
             hidden.conceal_blockers(blockers);
         }
         hidden.conceal_blockers(&mut receipt.blockers);
-        hidden.conceal_blockers(&mut receipt.later_blockers);
+        hidden.conceal_blockers(&mut receipt.guidance.later_blockers);
         for warning in &mut receipt.warnings {
             hidden.conceal(warning);
         }
-        for step in receipt.next_steps.iter_mut().flatten() {
+        for step in receipt.guidance.next_steps.iter_mut().flatten() {
             hidden.conceal(&mut step.text);
         }
         plan
@@ -200,8 +200,9 @@ impl MaskedPlan {
 
     /// Returns whether the plan is of files that the cluster is not meant to deploy yet.
     fn is_review(&self) -> bool {
-        let is_named =
-            self.names_branch || self.receipt.is_of_other_branch || self.receipt.requested.revision.is_some();
+        let is_named = self.names_branch
+            || self.receipt.is_of_other_branch
+            || self.receipt.guidance.requested.revision.is_some();
         let is_offline = self.against.is_some() || self.base.is_some();
         self.kind == PlanKind::Pending && (is_named || is_offline || self.directory.is_some())
     }
@@ -214,7 +215,7 @@ impl MaskedPlan {
             PlanKind::Drift if self.plan.is_empty() && self.plan.has_differences() => {
                 vec![next::for_reported_acls()]
             }
-            PlanKind::Drift | PlanKind::Done => self.receipt.next_steps.clone().unwrap_or_default(),
+            PlanKind::Drift | PlanKind::Done => self.receipt.guidance.next_steps.clone().unwrap_or_default(),
             PlanKind::Run(Command::Rollback) if self.blockers().is_empty() => {
                 Vec::from_iter(next::after_preview(&self.attempt()))
             }
@@ -372,7 +373,7 @@ impl MaskedPlan {
             origins: if view.is_drift {
                 None
             } else {
-                self.receipt.origins.as_ref()
+                self.receipt.preview.origins.as_ref()
             },
             is_drift: view.is_drift,
             last_writes: view.last_writes(&self.receipt),

@@ -54,7 +54,7 @@ pub(crate) fn write_text(
     let options = DisplayOptions {
         is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
-        origins: receipt.origins.as_ref(),
+        origins: receipt.preview.origins.as_ref(),
         value_width: view.value_width,
         style,
         orphans_go_by: orphans_go_by(&receipt.allow_from_git),
@@ -123,7 +123,7 @@ pub(crate) fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanVie
         Some(plan) => {
             let about = PlanAnnotations {
                 last_writes: view.last_writes(receipt),
-                origins: receipt.origins.as_ref(),
+                origins: receipt.preview.origins.as_ref(),
                 items_max: view.items_max,
             };
             write_plan_with(out, plan, &receipt.batches, about, view.secrets)?;

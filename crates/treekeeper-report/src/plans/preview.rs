@@ -53,7 +53,7 @@ impl MaskedPlan {
 
     /// Returns the line after a plan that the server check has accepted.
     pub fn accepted(&self) -> Option<String> {
-        let found = self.receipt.server_check.as_ref();
+        let found = self.receipt.preview.server_check.as_ref();
         found.filter(|found| found.refusal.is_none()).map(check::accepted)
     }
 
@@ -94,9 +94,8 @@ impl MaskedPlan {
             PlanKind::Pending => {
                 lines.extend(
                     receipt
-                        .warnings
-                        .iter()
-                        .cloned()
+                        .all_warnings()
+                        .into_iter()
                         .chain(manual_reloads(receipt))
                         .chain(receipt.unfollowed.clone())
                         .map(Line::Warning),
@@ -117,7 +116,7 @@ impl MaskedPlan {
                 if !quiet {
                     lines.extend(summary::needs_repair(receipt));
                 }
-                if receipt.altered_by_hand {
+                if receipt.before.altered_by_hand {
                     let altered = "the cluster version was changed manually after the last sync";
                     lines.push(Line::Warning(altered.to_owned()));
                 }
@@ -125,6 +124,7 @@ impl MaskedPlan {
         }
 
         let refusal = receipt
+            .preview
             .server_check
             .iter()
             .filter_map(|found| found.refusal.as_ref());
@@ -139,7 +139,7 @@ impl MaskedPlan {
             lines.extend(ending::to_allow(&receipt.missing_allowances, self.base.is_some()));
         }
         let is_optional =
-            self.kind == PlanKind::Pending && receipt.blockers.is_empty() && !receipt.needs_repair;
+            self.kind == PlanKind::Pending && receipt.blockers.is_empty() && !receipt.preview.needs_repair;
         if matches!(receipt.outcome, Outcome::Planned) && !(quiet && is_optional) {
             let steps = match self.base {
                 Some(_) => next::in_review(&without_hint_to_allow(receipt, self.blockers(), true)),
@@ -164,6 +164,7 @@ impl MaskedPlan {
         match Exit::of_receipt(receipt) {
             Exit::Done
                 if receipt
+                    .preview
                     .server_check
                     .as_ref()
                     .is_some_and(|it| it.refusal.is_some()) =>
@@ -178,8 +179,11 @@ impl MaskedPlan {
 
     fn repair_hints(&self) -> Vec<Line> {
         let mut lines = Vec::new();
-        if !self.receipt.later_blockers.is_empty() {
-            lines = ending::listing("A repair would be blocked now:", &self.receipt.later_blockers);
+        if !self.receipt.guidance.later_blockers.is_empty() {
+            lines = ending::listing(
+                "A repair would be blocked now:",
+                &self.receipt.guidance.later_blockers,
+            );
         }
         lines.extend(self.steps().iter().map(Line::of_step));
         lines

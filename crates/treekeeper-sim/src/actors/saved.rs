@@ -24,7 +24,7 @@ pub struct Saved {
 pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool, on_drift: OnDrift) -> Option<Saved> {
     let (plan, base, revision) = (
         receipt.plan.as_ref()?,
-        receipt.base.as_ref()?,
+        receipt.preview.base.as_ref()?,
         receipt.revision.as_ref()?,
     );
     let saving = SavedPlanMetadata {

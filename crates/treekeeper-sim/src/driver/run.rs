@@ -135,13 +135,13 @@ pub async fn run_on(
     let faults = world.with(|inner| inner.counts.get("faults")) - faults_before;
     let reported = Ended {
         ending,
-        has_sent: receipt.transactions > 0,
+        has_sent: receipt.writes.transactions > 0,
         is_ambiguous,
         has_faults: faults > 0 || !is_reached || !is_connected,
         lock_wait,
         request_timeout,
         cause: ending::cause(&receipt),
-        applied_part: receipt.applied_part,
+        applied_part: receipt.writes.applied_part,
         is_unsaved: has_warned || receipt.backup.as_ref().is_some_and(|backup| backup.not_saved > 0),
         is_limited: receipt
             .warnings

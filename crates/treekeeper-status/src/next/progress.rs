@@ -19,8 +19,12 @@ use crate::inputs::HeldBack;
 
 /// Returns the step that finishes an interrupted command, if a plain sync would lack some of its options.
 pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {
-    let repeated = receipt.requested.overrides.with_fate(AfterInterruption::Repeated);
-    if receipt.applied_part.is_none() || repeated == Overrides::default() {
+    let repeated = receipt
+        .guidance
+        .requested
+        .overrides
+        .with_fate(AfterInterruption::Repeated);
+    if receipt.writes.applied_part.is_none() || repeated == Overrides::default() {
         return None;
     }
     // A saved plan is stale after its first batch.
@@ -52,6 +56,7 @@ pub fn after_plan(receipt: &Receipt, conditions: &[Condition]) -> Vec<Step> {
     }
 
     let is_refused = receipt
+        .preview
         .server_check
         .as_ref()
         .is_some_and(|check| check.refusal.is_some());
@@ -61,9 +66,9 @@ pub fn after_plan(receipt: &Receipt, conditions: &[Condition]) -> Vec<Step> {
         .as_ref()
         .is_some_and(|plan| !plan.uncompared.is_empty());
     // With `repair` in the configuration, a sync also runs at the deployed commit.
-    let is_routine_repair = receipt.requested.overrides == Overrides::default()
-        && receipt.from.as_ref().and_then(ClusterVersion::revision) == receipt.revision;
-    if !receipt.is_undeployed || is_refused || lacks_key || is_routine_repair {
+    let is_routine_repair = receipt.guidance.requested.overrides == Overrides::default()
+        && receipt.before.from.as_ref().and_then(ClusterVersion::revision) == receipt.revision;
+    if !receipt.preview.is_undeployed || is_refused || lacks_key || is_routine_repair {
         return Vec::new();
     }
 

@@ -52,6 +52,7 @@ pub fn codes(receipt: &Receipt) -> Vec<Code> {
         Outcome::InSync | Outcome::Applied => Vec::new(),
         Outcome::Planned => {
             let refusal = receipt
+                .preview
                 .server_check
                 .as_ref()
                 .and_then(|found| found.refusal.as_ref());

@@ -135,7 +135,8 @@ pub(crate) async fn repeat_gates(
         prepare(run, reading).await?;
         return Err(Setback::Replan);
     }
-    run.receipt.follows_interruption |= reading.cluster.state.is_applying() && progress.batches.is_none();
+    run.receipt.writes.follows_interruption |=
+        reading.cluster.state.is_applying() && progress.batches.is_none();
 
     // Another syncer may have deployed this commit while we waited for the lock. A commit with the deployed tree, or a
     // new branch, must still be noted in the state.

@@ -36,7 +36,8 @@ pub(crate) async fn take_steps(
 
     // A preview plans without the lock. So does a stale saved plan, which only lists its differences.
     if !operation.takes_lock() || reading.outdates_saved_plan() {
-        return preview::show(run, &reading, &mut subject, progress).await;
+        run.receipt.preview = preview::show(run, &reading, &mut subject, progress).await?;
+        return Ok(Outcome::Planned);
     }
 
     // 5. Lock. Each attempt then reads the state again, and repeats the gates.

@@ -45,8 +45,8 @@ impl SyncCommand {
 
     /// Returns the command that an operator has asked for or has previewed; `None` for an edit, and without a commit.
     pub fn of(receipt: &Receipt, command: Command) -> Option<SyncCommand> {
-        let mut overrides = receipt.requested.overrides.clone();
-        if receipt.needs_repair && command == Command::Plan {
+        let mut overrides = receipt.guidance.requested.overrides.clone();
+        if receipt.preview.needs_repair && command == Command::Plan {
             overrides.repair = true;
             overrides.on_drift = None;
         }

@@ -24,7 +24,7 @@ pub(crate) async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<
     let operation = if receipt.is_restore { "restore" } else { "sync" };
     for hook in &syncer.optional_hooks {
         let name = printable(&format!("{} for {}", hook.run[0], hook.globs().join(" "))).into_owned();
-        if receipt.follows_interruption {
+        if receipt.writes.follows_interruption {
             receipt.warnings.push(format!(
                 "the optional after_sync command {name} did not run for the znodes that the interrupted sync \
                  wrote; run the command manually if needed"

@@ -32,7 +32,7 @@ impl Steps<'_> {
         let mut round = Round::of_reloads(self.updates.during(reloading).await, receipt);
 
         // The record may hold a shortened list of paths. Only the process that applied the plan has all of them.
-        let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.transactions > 0;
+        let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.writes.transactions > 0;
         let plan = if is_own { receipt.plan.as_deref() } else { None };
         for step in &owed.steps {
             if let FollowUpStep::Hook {

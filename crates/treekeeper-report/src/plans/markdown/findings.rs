@@ -80,24 +80,13 @@ pub(super) fn warnings(receipt: &Receipt) -> Vec<String> {
     let findings = merged(receipt, |finding| !finding.blocks && !finding.is_note());
     let mut warnings = Vec::from_iter(findings.iter().map(Finding::paragraph));
 
-    // The receipt has each finding as a warning too.
-    let is_finding = |warning: &String| {
-        receipt
-            .schema_findings
-            .iter()
-            .any(|it| warning.starts_with(&it.message))
-    };
     let others = receipt
         .warnings
         .iter()
         .cloned()
         .chain(follow_up::manual_reloads(receipt));
-    warnings.extend(
-        others
-            .filter(|warning| !is_finding(warning))
-            .map(|warning| prose(&warning)),
-    );
-    if receipt.altered_by_hand {
+    warnings.extend(others.map(|warning| prose(&warning)));
+    if receipt.before.altered_by_hand {
         warnings.push("the cluster version was changed manually after the last sync".to_owned());
     }
     warnings

@@ -91,6 +91,7 @@ fn planned(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> Strin
         receipt.found_blockers()
     };
     let refusal = receipt
+        .preview
         .server_check
         .as_ref()
         .and_then(|check| check.refusal.as_ref());
@@ -214,7 +215,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
         secrets: view.secrets,
         is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
-        origins: receipt.origins.as_ref(),
+        origins: receipt.preview.origins.as_ref(),
         orphans_go_by: orphans_go_by(&receipt.allow_from_git),
         rest_shown_by: REST_SHOWN_BY,
         value_width: view.value_width,
@@ -252,6 +253,7 @@ fn footer(receipt: &Receipt, view: &PlanView<'_>) -> String {
         (None, None) => "the live tree".to_owned(),
     };
     let check = receipt
+        .preview
         .server_check
         .as_ref()
         .filter(|check| check.refusal.is_none());

@@ -335,7 +335,7 @@ impl controller::Service for Service {
                 .set(receipt.revision.as_ref().map(ToString::to_string));
         }
         if ask.repair && self.has_bug(Bug::HealsForEver) {
-            receipt.transactions = 0;
+            receipt.writes.transactions = 0;
         }
         receipt
     }

@@ -150,7 +150,7 @@ impl OnCall {
     async fn steps_after_plan(&self, cluster: usize) -> Option<Vec<Step>> {
         let mut receipt = self.plan(cluster).await?;
         if self.scene(0).setting.bug == Some(Bug::PlanOffersNoSync) {
-            receipt.is_undeployed = false;
+            receipt.preview.is_undeployed = false;
         }
         let conditions = self.status(cluster).conditions;
         if !receipt.found_blockers().is_empty() {

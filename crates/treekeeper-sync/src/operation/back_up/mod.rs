@@ -52,7 +52,7 @@ pub(crate) async fn save(
         let largest_request = assembler.largest_request(&commitment);
         let is_batched = commitment.transactions().len() > 1;
 
-        run.receipt.transactions = progress.landed.transactions + commitment.transactions().len();
+        run.receipt.writes.transactions = progress.landed.transactions + commitment.transactions().len();
         if commitment.transactions().is_empty() {
             // Another client has made the changes, so do not report the batches of an earlier plan.
             run.receipt.batches.clear();

@@ -210,7 +210,7 @@ fn landed_since(before: &ClusterReading, cluster: &ClusterReading, step: usize) 
 /// Ends a sync that others have superseded.
 fn superseded(why: &str, receipt: &mut Receipt, progress: &mut Progress<'_>) -> End {
     progress.batches = None;
-    receipt.is_superseded = true;
+    receipt.writes.is_superseded = true;
     End::Failed(
         Failure::new(format!(
             "{why} while the plan was being applied, and another sync has since written to the cluster"

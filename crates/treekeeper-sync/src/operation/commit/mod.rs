@@ -37,7 +37,7 @@ pub(crate) async fn send(
     match answer {
         CommitAnswer::Applied { zxid } => {
             run.receipt.zxid = zxid;
-            run.receipt.written_generation = commitment.generation();
+            run.receipt.writes.written_generation = commitment.generation();
             Ok(())
         }
         CommitAnswer::Unknown(_) => Err(Setback::ReplyLost),

@@ -17,7 +17,7 @@ use super::fetch::Resolved;
 use super::fetch::versions::Versions;
 use super::read::Reading;
 use super::run::{End, Run};
-use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
+use super::{CommitFiles, Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
 use crate::gate::{Policy, Recurrence, Target, UndoneChange};
 
 /// The source of an operation's changes.
@@ -75,9 +75,11 @@ pub(crate) async fn read_files(
         .await?
         .map_err(|diagnostics| End::with(Outcome::Invalid(diagnostics)))?;
 
-    run.receipt.sources = Arc::clone(&files.names);
-    run.receipt.mounts = Arc::clone(&files.mounts);
-    run.receipt.roots = Arc::clone(&files.desired.roots);
+    run.receipt.files = CommitFiles {
+        roots: Arc::clone(&files.desired.roots),
+        sources: Arc::clone(&files.names),
+        mounts: Arc::clone(&files.mounts),
+    };
     for warning in files
         .desired
         .mounted

@@ -11,7 +11,7 @@ use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::transactions::too_large_failure;
-use super::{Mode, Outcome, gates, planning};
+use super::{Mode, Preview, gates, planning};
 
 /// Computes the plan, and the number of transactions that it would take.
 pub(crate) async fn show(
@@ -19,35 +19,39 @@ pub(crate) async fn show(
     reading: &Reading<'_>,
     subject: &mut Subject<'_>,
     progress: &mut Progress<'_>,
-) -> Result<Outcome, End> {
+) -> Result<Preview, End> {
     if let Subject::Edit(_) = subject {
         gates::check_edit(reading)?;
     }
     let checked = planning::plan(run, reading, subject, progress).await?;
     let plan = &checked.plan;
 
-    let deployment = subject.deployment(reading);
-    if let Some(deployment) = deployment {
-        run.receipt.origins = deployment.origins(plan);
-        run.receipt.is_undeployed = !deployment.versions.is_already_deployed();
-        run.receipt.needs_repair =
-            deployment.options.mode == Mode::Plan && !plan.is_empty() && !run.receipt.is_undeployed;
-        if run.receipt.origins.as_ref().is_some_and(Origins::has_drift) {
-            run.receipt.ignorable = deployment.ignorable(plan);
-        }
-    }
     run.receipt.batches = plan::batches(plan, &progress.limits)
         .map_err(|too_large| End::Failed(too_large_failure(&too_large)))?;
+    let Some(deployment) = subject.deployment(reading) else {
+        return Ok(Preview::default());
+    };
 
-    if let Some(deployment) = deployment {
-        run.receipt.base = Some(PlanBase::new(
+    let origins = deployment.origins(plan);
+    let has_drift = origins.as_ref().is_some_and(Origins::has_drift);
+    let is_undeployed = !deployment.versions.is_already_deployed();
+    let mut preview = Preview {
+        origins,
+        ignorable: if has_drift {
+            deployment.ignorable(plan)
+        } else {
+            Vec::new()
+        },
+        needs_repair: deployment.options.mode == Mode::Plan && !plan.is_empty() && !is_undeployed,
+        is_undeployed,
+        base: Some(PlanBase::new(
             deployment.target.repository.clone(),
             &reading.cluster,
-        ));
-        if reading.operation.checks_on_server {
-            run.receipt.server_check =
-                Some(server_check::check(run, reading, subject, &checked, progress).await?);
-        }
+        )),
+        server_check: None,
+    };
+    if reading.operation.checks_on_server {
+        preview.server_check = Some(server_check::check(run, reading, subject, &checked, progress).await?);
     }
-    Ok(Outcome::Planned)
+    Ok(preview)
 }

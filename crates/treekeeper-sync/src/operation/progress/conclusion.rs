@@ -6,7 +6,6 @@ use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{Failure, FailureKind, Intent, TargetBranch, phrase};
 use treekeeper_plan::Plan;
-use treekeeper_solr::abridged;
 
 use super::Progress;
 use crate::operation::fetch::versions::Versions;
@@ -53,7 +52,6 @@ impl Progress<'_> {
             take(&mut self.landed).complete(plan, &mut receipt, &self.limits);
         }
         self.report_unsaved(&mut receipt);
-        report_findings(&mut receipt);
 
         receipt.secrets = operation.context.secrets.clone();
         receipt.is_restore = operation.restored().is_some();
@@ -119,7 +117,7 @@ impl Progress<'_> {
 
     /// Records and describes the part of the plan that was applied, for an operation that ends early.
     fn report_applied_part(&self, receipt: &mut Receipt) -> Option<String> {
-        receipt.applied_part = self.batches;
+        receipt.writes.applied_part = self.batches;
         let (step, steps) = self.batches?;
         let marked = match self.operation.goal {
             Goal::Sync => ", and the sync is marked as incomplete",
@@ -130,8 +128,9 @@ impl Progress<'_> {
 
     /// Adds the znodes that were, or would be, overwritten without a backup to the receipt.
     fn report_unsaved(&mut self, receipt: &mut Receipt) {
-        let may_have_written =
-            self.batches.is_some() || receipt.is_superseded || matches!(receipt.outcome, Outcome::Unknown(_));
+        let may_have_written = self.batches.is_some()
+            || receipt.writes.is_superseded
+            || matches!(receipt.outcome, Outcome::Unknown(_));
         let counts = receipt.outcome.is_success() || may_have_written;
         let evicted = self.store_changes.evicted.iter().copied().collect();
         let backup = self
@@ -144,15 +143,4 @@ impl Progress<'_> {
             receipt.warnings.extend(backup.warning());
         }
     }
-}
-
-/// Adds the findings that do not block to the warnings.
-fn report_findings(receipt: &mut Receipt) {
-    let findings = receipt
-        .schema_findings
-        .iter()
-        .filter(|finding| !finding.blocks && !finding.is_note());
-    receipt
-        .warnings
-        .extend(abridged(findings).into_iter().map(|finding| finding.message));
 }

@@ -9,7 +9,7 @@ use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, 
 
 use self::unusable::unusable;
 use super::run::{End, LastSync, Run};
-use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
+use super::{AbsentNodes, Before, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
 use crate::gate::{self, Admission, Asked, Blocker, CommitFacts, Policy, Question};
 
 /// The cluster as an operation has read it last.
@@ -31,9 +31,11 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         return Err(End::Failed(failure));
     }
 
-    run.receipt.from = cluster.version().ok();
-    run.receipt.last_synced = cluster.current();
-    run.receipt.altered_by_hand = altered_by_hand(&cluster);
+    run.receipt.before = Before {
+        from: cluster.version().ok(),
+        last_synced: cluster.current(),
+        altered_by_hand: altered_by_hand(&cluster),
+    };
     if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
         run.receipt
             .notes

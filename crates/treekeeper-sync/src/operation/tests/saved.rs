@@ -19,7 +19,7 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
             request => answer = world.answer(request),
         }
     };
-    let base = receipt.base.unwrap();
+    let base = receipt.preview.base.unwrap();
     let saving = SavedPlanMetadata {
         treekeeper: "0",
         at: "then",

@@ -29,7 +29,7 @@ fn check_on_server(mut world: World, edit: impl FnOnce(&mut SyncOptions, &mut Co
         .map(|sent| transactions(sent))
         .unwrap_or_default();
     let mut reported = format!("{}\n{}\n{sent}", asked.join(" "), end(&receipt));
-    match receipt.server_check {
+    match receipt.preview.server_check {
         Some(CheckOutcome {
             refusal: Some(refusal),
             ..

@@ -11,6 +11,7 @@ pub(crate) mod options;
 pub(crate) mod outcome;
 pub mod refusal;
 pub mod restricted;
+pub(crate) mod results;
 pub(crate) mod saving;
 pub(crate) mod scope;
 pub(crate) mod shell;

@@ -16,9 +16,10 @@ use treekeeper_model::{
 };
 use treekeeper_plan::saved::PlanBase;
 use treekeeper_plan::{Batch, LastWrite, Origins, Plan};
-use treekeeper_solr::{NeededReload, SchemaFinding};
+use treekeeper_solr::{NeededReload, SchemaFinding, abridged};
 use treekeeper_treefile::Diagnostic;
 
+use super::results::{Before, CommitFiles, Guidance, Preview, Writes};
 use crate::action::{Step, SyncBody};
 use crate::gate::{Asked, Blocker};
 use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
@@ -139,9 +140,12 @@ impl Outcome {
 /// The result of a finished operation, from which reports are made.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
-    /// The roots of the commit's tree, once its files were read.
-    pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     pub outcome: Outcome,
+    pub before: Before,
+    pub files: CommitFiles,
+    pub preview: Preview,
+    pub writes: Writes,
+    pub guidance: Guidance,
     /// The property names that every report of the operation masks.
     pub secrets: treekeeper_secrets::SecretNames,
     /// Whether the operation restored a backup.
@@ -157,16 +161,10 @@ pub struct Receipt {
     pub branch_change: Option<(String, TargetBranch)>,
     /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
     pub unfollowed: Option<String>,
-    /// The commit's tree files, and its mounted files and directories.
-    pub sources: Arc<[String]>,
-    /// See [`ValidFiles::mounts`](crate::operation::ValidFiles::mounts).
-    pub mounts: Arc<[Mount]>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.
     pub generation: Option<u64>,
-    /// The generation of the state that the operation has written.
-    pub written_generation: Option<u64>,
     /// Whether health verdicts apply to the cluster.
     pub has_verdicts: bool,
     /// Whether the command must go on to watch the deployment, because no daemon does.
@@ -177,10 +175,6 @@ pub struct Receipt {
     pub is_rewind_reported: bool,
     /// Whether other syncs have overtaken every attempt at a comparison, whose plan may therefore show their writes.
     pub is_overtaken: bool,
-    /// The version in `/hosts` before the operation.
-    pub from: Option<ClusterVersion>,
-    /// The last commit that was synced before the operation, which `/hosts` need not name.
-    pub last_synced: Option<Revision>,
     /// The plan, once it was made.
     pub plan: Option<Arc<Plan>>,
     /// The last write of each znode that the plan changes (`Mode::Plan` only).
@@ -189,15 +183,6 @@ pub struct Receipt {
     pub backup: Option<Backup>,
     /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
     pub repository_on_drift: treekeeper_model::OnDrift,
-    /// The origins of the plan's changes, if they are known.
-    pub origins: Option<Origins>,
-    /// The first subtrees of a plan with drift that could be left to an application.
-    pub ignorable: Vec<ZnodePath>,
-    /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version
-    /// (`Mode::Plan` only).
-    pub needs_repair: bool,
-    /// Whether a sync would deploy the planned commit, which the cluster does not have yet.
-    pub is_undeployed: bool,
     /// Whether the plan only prunes the orphans of the deployed commit.
     pub only_prunes: bool,
     /// The `[[allow]]` entries that the commit needs and lacks.
@@ -210,35 +195,15 @@ pub struct Receipt {
     pub blockers: Vec<Blocker>,
     /// The last question to the gates that need no tree.
     pub asked: Arc<Asked>,
-    /// The blockers behind those of a refusal, which the sync would meet once they are overridden.
-    pub later_blockers: Vec<Blocker>,
-    /// The operator's options, which hints repeat.
-    pub requested: SyncBody,
-    /// The next steps in the cluster's present conditions; `None` if only the blockers are known.
-    pub next_steps: Option<Vec<Step>>,
     /// Whether the commit is from another branch than the one that the cluster follows.
     pub is_of_other_branch: bool,
-    /// The cluster state that the plan is based on, if the plan was made to be shown.
-    pub base: Option<PlanBase>,
-    /// The result of the server-side dry run, if there was one.
-    pub server_check: Option<CheckOutcome>,
     /// The new znodes that are not open to everybody, grouped by ACL.
     pub restricted: Vec<Restricted>,
     /// How the plan is, or was, cut into transactions.
     pub batches: Vec<Batch>,
-    /// How many transactions were sent, the marker's included.
-    pub transactions: usize,
-    /// How many of how many batches an operation has applied before it ended early.
-    pub applied_part: Option<(usize, usize)>,
-    /// Whether another sync has written since our batches, so that their progress is not known.
-    pub is_superseded: bool,
-    /// Whether another sync had been interrupted between its batches.
-    pub follows_interruption: bool,
     /// The last transaction's id.
     pub zxid: Option<Zxid>,
-    /// Whether `/hosts` was set to something other than the last sync left there.
-    pub altered_by_hand: bool,
-    /// Warnings for the user, even if the operation succeeded.
+    /// The warnings that no other field stands for; see [`Receipt::all_warnings`].
     pub warnings: Vec<String>,
     /// Notes, which are less important than warnings.
     pub notes: Vec<String>,
@@ -248,7 +213,7 @@ pub struct Receipt {
     pub owned: treekeeper_plan::owned::OwnedDifferences,
     /// The reloads that Solr needs for the plan.
     pub reloads: Vec<NeededReload>,
-    /// The changes of Solr's configsets that can do harm; each is also a blocker or a warning.
+    /// The changes of Solr's configsets that can do harm.
     pub schema_findings: Vec<SchemaFinding>,
     /// The result of the steps after the write.
     pub follow_up: FollowUp,
@@ -339,15 +304,14 @@ impl Receipt {
         }
     }
 
-    /// Removes the findings about a configset, with their warnings.
-    pub fn forget_findings(&mut self, configset: &ZnodePath) {
-        for finding in self
+    /// Returns the warnings, followed by those of the findings about configsets.
+    pub fn all_warnings(&self) -> Vec<String> {
+        let findings = self
             .schema_findings
-            .extract_if(.., |finding| finding.configset == configset.as_str())
-        {
-            self.warnings
-                .retain(|warning| !warning.starts_with(&finding.message));
-        }
+            .iter()
+            .filter(|finding| !finding.blocks && !finding.is_note());
+        let messages = abridged(findings).into_iter().map(|finding| finding.message);
+        self.warnings.iter().cloned().chain(messages).collect()
     }
 
     /// Adds the notes that the receipt does not have yet.
@@ -370,12 +334,13 @@ impl Receipt {
 
     /// Returns the roots that can drift although `state` does not list them: those of overlays, or of another syncer's deployment.
     pub fn unlisted_roots(&self, state: Option<&ClusterState>) -> Vec<String> {
-        let roots = self.roots.keys().map(|root| &**root);
+        let roots = self.files.roots.keys().map(|root| &**root);
         if state.is_some_and(|state| state.roots.iter().map(String::as_str).eq(roots.clone())) {
             return Vec::new();
         }
         let is_unlisted = |root: &&str| {
-            self.roots[*root] != RootScope::Trim || state.is_none_or(|state| !state.roots.contains(*root))
+            self.files.roots[*root] != RootScope::Trim
+                || state.is_none_or(|state| !state.roots.contains(*root))
         };
         roots.filter(is_unlisted).map(str::to_owned).collect()
     }

@@ -135,7 +135,11 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             let pending = client::edit(global, &service, job)?;
             Drift::measured_from(newest, &pending).ok_or_else(overtaken)?;
             let pending = pending.plan.unwrap_or_default();
-            let roots = receipt.roots.keys().map(|root| ZnodePath::root().join(root));
+            let roots = receipt
+                .files
+                .roots
+                .keys()
+                .map(|root| ZnodePath::root().join(root));
             let deployed_roots = if is_unmanaged { Vec::new() } else { roots.collect() };
             changes.extend(overwritten_outside(&pending.changes, &deployed_roots));
             is_new = pending.managed > 0;

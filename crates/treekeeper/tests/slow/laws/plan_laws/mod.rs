@@ -45,7 +45,7 @@ fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
         by: "a test",
         zookeeper: "",
         revision: receipt.revision.as_ref().unwrap(),
-        base: receipt.base.as_ref().unwrap(),
+        base: receipt.preview.base.as_ref().unwrap(),
         options: SavedOptions {
             only_prunes: false,
             on_drift: case.on_drift,
@@ -67,6 +67,7 @@ fn says_ok(receipt: &Receipt) -> bool {
     let is_planned = matches!(receipt.outcome, Outcome::Planned);
     let accepted = |receipt: &Receipt| {
         receipt
+            .preview
             .server_check
             .as_ref()
             .is_some_and(|found| found.refusal.is_none())
@@ -77,7 +78,7 @@ fn says_ok(receipt: &Receipt) -> bool {
 fn reported(receipt: &Receipt) -> String {
     let mut text = format!(
         "{:?}\nblockers {:?}\nserver check {:?}\nwarnings {:?}\n",
-        receipt.outcome, receipt.blockers, receipt.server_check, receipt.warnings
+        receipt.outcome, receipt.blockers, receipt.preview.server_check, receipt.warnings
     );
     if let Some(plan) = &receipt.plan {
         write_plan(&mut text, plan, &receipt.batches, &DisplayOptions::default()).unwrap();
@@ -129,7 +130,12 @@ fn play(seed: u64, repository: &Repository, met: &mut Met) {
             "a dry run plans otherwise; {}",
             context()
         );
-        assert_eq!(dry.server_check, planned.server_check, "{}", context());
+        assert_eq!(
+            dry.preview.server_check,
+            planned.preview.server_check,
+            "{}",
+            context()
+        );
     } else {
         assert!(!is_ok, "{}{}{}", reported(&dry), reported(&planned), context());
     }
@@ -164,7 +170,7 @@ fn play(seed: u64, repository: &Repository, met: &mut Met) {
         return;
     }
     met.applied += 1;
-    met.in_batches += usize::from(applied.transactions > 1);
+    met.in_batches += usize::from(applied.writes.transactions > 1);
     // An ACL on our own nodes may forbid the backup.
     let mut warnings = applied.warnings.iter();
     assert!(
@@ -179,7 +185,7 @@ fn play(seed: u64, repository: &Repository, met: &mut Met) {
     assert!(plan_of(&drift).is_empty(), "{}{}", reported(&drift), context());
     let again = cluster.apply(&case, Arc::new(saved(&planned, &case)));
     let is_again = matches!(&again.outcome, Outcome::Stale(stale) if stale.is_done);
-    let wrote_nothing = applied.transactions == 0 && matches!(again.outcome, Outcome::Applied);
+    let wrote_nothing = applied.writes.transactions == 0 && matches!(again.outcome, Outcome::Applied);
     assert!(is_again || wrote_nothing, "{}{}", reported(&again), context());
 }
 

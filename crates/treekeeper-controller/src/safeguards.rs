@@ -1,17 +1,24 @@
 //! Keeps the cluster's record of its safeguards current after a sync, and tells the operator what changed.
 
+use treekeeper_model::Problem;
+use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::safeguards::{self, Safeguard, SafeguardRecord, Safeguards};
-use treekeeper_status::observation::Records;
+use treekeeper_report::conclusion::Conclusion;
+use treekeeper_status::observation::{DaemonPresence, Records};
+use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
-use treekeeper_sync::remedies;
 
 use super::connection::ClusterClient;
 use super::store::records;
-use crate::admission::{SyncRequest, Trigger, drops_safeguards, may_record};
+use crate::admission::{SyncRequest, Trigger};
+use crate::operate::audit_event;
+use crate::service::Service;
+use crate::steps::drop_owed;
 
 /// Records the safeguards of the configuration with which a sync has run.
 pub(super) async fn record(
+    service: &impl Service,
     session: &impl ClusterClient,
     request: &SyncRequest,
     trigger: &Trigger,
@@ -24,32 +31,63 @@ pub(super) async fn record(
     if !is_accepted(request, trigger, receipt) {
         return;
     }
-    if !may_record(trigger, records) {
-        if request.drops_lacking() && !records.lacking(configured).is_empty() {
-            receipt.warnings.push(remedies::UNDROPPED_SAFEGUARDS.to_owned());
-        }
-        return;
-    }
 
-    let drops = drops_safeguards(request, trigger, records);
+    // A daemon that is not retired owns the record, so a command beside it can only drop from it.
+    let may_add = trigger.is_served() || records.daemon == DaemonPresence::None;
     let updated = |old: &SafeguardRecord| {
-        if drops {
-            old.replaced_by(configured)
-        } else {
+        let mut new = if may_add {
             old.extended_by(configured)
+        } else {
+            old.clone()
+        };
+        if request.drops_lacking() {
+            new.safeguards.retain(|it| configured.covers(&it.safeguard));
         }
+        // One configuration can serve several clusters, of which only some are Solr's.
+        if !receipt.files.has_configset {
+            new.safeguards
+                .retain(|it| it.safeguard != Safeguard::Solr || old.safeguards.contains(it));
+        }
+        new
     };
-    if stored.as_ref().is_some_and(|old| updated(old) == *old) {
+    if stored.as_ref().map_or(!may_add, |old| updated(old) == *old) {
         return;
     }
 
-    let written = records::replace(session, async |old: Option<&SafeguardRecord>| {
-        let old = old.cloned().unwrap_or_default();
-        let new = updated(&old);
-        Ok((changes(&old, &new), Some(new)))
-    });
+    let written = async {
+        let (old, new) = records::replace(session, async |old: Option<&SafeguardRecord>| {
+            let old = old.cloned().unwrap_or_default();
+            let new = updated(&old);
+            Ok(((old, new.clone()), Some(new)))
+        })
+        .await?;
+
+        let mut notices = changes(&old, &new);
+        let dropped = old.beyond(&new);
+        if !dropped.is_empty() {
+            // The sync's own entry may say that it was refused.
+            let description = format!("drop {}", safeguards::names(&dropped));
+            let ended = Conclusion::done("Dropped the safeguards.");
+            audit_event(
+                service,
+                session,
+                ("safeguards", &description),
+                &ended,
+                "the dropped safeguards",
+            )
+            .await;
+        }
+        if dropped.iter().any(|it| it.safeguard.is_step()) {
+            notices.extend(
+                drop_owed(session, configured)
+                    .await?
+                    .map(|steps| format!("dropped {steps}")),
+            );
+        }
+        Ok::<_, Problem>(notices)
+    };
     match written.await {
-        Ok(changes) => receipt.notes.extend(changes),
+        Ok(notices) => receipt.notices.extend(notices),
         Err(why) => receipt.warnings.push(format!(
             "cannot record the safeguards, so other machines may sync without them: {why}"
         )),
@@ -82,23 +120,22 @@ pub(super) fn unapplied(records: &Records, configured: &Safeguards) -> Option<St
 
 /// Returns whether the sync has shown its configuration to be one for this cluster.
 fn is_accepted(request: &SyncRequest, trigger: &Trigger, receipt: &Receipt) -> bool {
-    if !matches!(trigger, Trigger::LeaderPoll(_)) {
-        return request.mode == Mode::Apply && receipt.outcome.is_success();
-    }
-
     // A daemon may only plan or wait for a long time, during which its safeguards must count.
-    let is_foreign = |lift: LiftBlocker| {
-        matches!(
-            lift,
-            LiftBlocker::OtherRepository
-                | LiftBlocker::Takeover
-                | LiftBlocker::OutsideStages
-                | LiftBlocker::DaemonSafeguards
-        )
+    let is_leader = matches!(trigger, Trigger::LeaderPoll(_));
+    let is_excused = |blocker: &Blocker| match blocker.lift() {
+        LiftBlocker::OtherRepository
+        | LiftBlocker::Takeover
+        | LiftBlocker::OutsideStages
+        | LiftBlocker::DaemonSafeguards => false,
+        // A hold says nothing against the configuration.
+        _ => is_leader || [Code::PROMOTION, Code::PINNED, Code::PAUSED].contains(&blocker.code()),
     };
+
     let has_met_gates = receipt.outcome.is_success() || matches!(receipt.outcome, Outcome::Refused(_));
-    let mut blockers = receipt.found_blockers().iter();
-    has_met_gates && receipt.revision.is_some() && !blockers.any(|blocker| is_foreign(blocker.lift()))
+    (is_leader || request.mode == Mode::Apply)
+        && has_met_gates
+        && receipt.revision.is_some()
+        && receipt.found_blockers().iter().all(is_excused)
 }
 
 fn changes(old: &SafeguardRecord, new: &SafeguardRecord) -> Vec<String> {

@@ -304,6 +304,8 @@ codes! {
     RESTORED = "TK1037";
     /// The commit introduces a finding that makes a file wrong.
     MISREAD = "TK1038";
+    /// The configuration lacks a safeguard that the cluster has recorded.
+    SAFEGUARDS = "TK1039";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

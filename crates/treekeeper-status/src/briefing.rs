@@ -133,7 +133,7 @@ impl ClusterStatus {
                 "Syncs are blocked, because the repository cannot be fetched",
                 None,
             ),
-            Is::OffPin(_) | Is::StopDue | Is::OtherFiles(_) | Is::Stalled(_) => {
+            Is::OffPin(_) | Is::StopDue | Is::OtherFiles(_) | Is::Unguarded(_) | Is::Stalled(_) => {
                 ("Syncs are blocked", message)
             }
             Is::Withheld(_) => ("The next commit is waiting", blocker),

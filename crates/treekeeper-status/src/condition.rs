@@ -74,6 +74,8 @@ pub enum Condition {
     SyncsPaused(Pause),
     /// Hosts that are waited for are offline.
     HostsAbsent(Box<HostConvergence>),
+    /// The leader's configuration lacks a safeguard of the cluster, as this sentence says.
+    Unguarded(String),
     /// An operator's command was refused, or would be.
     Refused(Arc<Attempt>),
     /// The stage does not let the next commit pass yet.
@@ -232,6 +234,10 @@ impl Condition {
         match self {
             Self::Unreachable(why) | Self::UnreadRecord(why) | Self::OtherFiles(why) => why.clone().into(),
             Self::ReloadDelayed(why) | Self::Reloading(why) => why.clone(),
+            Self::Unguarded(why) => phrase!(
+                "the daemon can neither deploy nor heal: {}",
+                Phrase::quotation(why)
+            ),
             Self::GitDown(failure) => Phrase::quotation(&failure.reason),
             Self::Starting => "the cluster has not been read yet".into(),
             Self::Broken => "the cluster's state cannot be read".into(),

@@ -351,6 +351,13 @@ fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
 fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::from_iter(next_commit(known, reading));
     all.extend(reading.files.clone().map(Condition::OtherFiles));
+    all.extend(
+        known
+            .unguarded
+            .clone()
+            .filter(|_| !known.is_standby)
+            .map(Condition::Unguarded),
+    );
     all.extend(known.held_back.iter().cloned().map(Condition::HeldBack));
     if reading.commit.is_none() {
         all.push(Condition::NeverSynced);

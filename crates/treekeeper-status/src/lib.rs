@@ -43,7 +43,6 @@ pub use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
-use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Phrase, Revision, phrase};
 use treekeeper_promotion::{Comparison, FailedChange, Verdict};
 use treekeeper_sync::action::Step;
@@ -317,7 +316,6 @@ impl ClusterStatus {
             git,
             of_leader,
             heal,
-            self.lacking_safeguards(),
             compared,
             ledger.map(|fault| fault.to_string().into()),
             rejection_warning,
@@ -326,20 +324,5 @@ impl ClusterStatus {
         .flatten()
         .chain(steps)
         .collect()
-    }
-
-    /// Returns the problem of a daemon that lacks a safeguard, unless a refused sync or heal already reports it.
-    fn lacking_safeguards(&self) -> Option<Phrase> {
-        let known = &self.known;
-        let why = known.unguarded.as_ref()?;
-        let mut blockers = known.obstacle().into_iter().flat_map(|poll| &poll.blockers);
-        let is_refused = blockers.any(|blocker| blocker.lift() == LiftBlocker::DaemonSafeguards);
-        if is_refused || known.heal_failure.as_ref() == Some(why) {
-            return None;
-        }
-        Some(phrase!(
-            "the daemon can neither deploy nor heal: {}",
-            Phrase::quotation(why)
-        ))
     }
 }

@@ -38,30 +38,31 @@ fn meaning(kind: Kind) -> Meaning {
         StillUnhealthy  => (W::Failed,      Some(( 9, X::Differences)),  None,                        Some(( 4, H::Failed))),
         Unloaded        => (W::Failed,      Some((10, X::Differences)),  None,                        Some(( 5, H::Failed))),
         Broken          => (W::Unknown,     Some((11, X::Unknown)),      Some(( 3, S::Incomparable)), Some(( 9, H::NoVerdict))),
-        Withheld        => (W::Waiting,     Some((12, X::Differences)),  Some(( 5, S::Waiting)),      None),
-        BlockedByPin    => (W::Pinned,      Some((13, X::Differences)),  Some(( 6, S::Pinned)),       None),
-        Blocked         => (W::Blocked,     Some((14, X::Differences)),  Some(( 7, S::Blocked)),      None),
-        BlockedByStop   => (W::Stopped,     Some((15, X::Differences)),  Some(( 8, S::Blocked)),      None),
-        BlockedByHosts  => (W::Converging,  Some((16, X::Differences)),  Some(( 9, S::Blocked)),      None),
-        OtherFiles      => (W::Blocked,     Some((17, X::Differences)),  Some((10, S::Blocked)),      None),
-        Stalled         => (W::Blocked,     Some((18, X::Differences)),  Some((11, S::Stalled)),      None),
-        Behind          => (W::Pending,     Some((19, X::Differences)),  Some((12, S::Pending)),      None),
-        Undeployed      => (W::Pending,     Some((20, X::Differences)),  Some((13, S::Pending)),      None),
-        VersionChanged  => (W::Pending,     Some((21, X::Differences)),  Some((14, S::Pending)),      None),
-        Drifted         => (W::Drifted,     Some((22, X::Differences)),  Some((15, S::Drifted)),      None),
-        Incomparable    => (W::Unknown,     Some((23, X::Unknown)),      Some((16, S::Incomparable)), None),
-        Released        => (W::Pending,     Some((24, X::Differences)),  Some((19, S::Pending)),      None),
-        Overdue         => (W::Unknown,     Some((25, X::Unknown)),      None,                        Some((12, H::NoVerdict))),
-        ReloadDelayed   => (W::Unknown,     Some((26, X::Unknown)),      None,                        Some((11, H::NoVerdict))),
-        UnreadRecord    => (W::Unknown,     Some((27, X::Unknown)),      None,                        Some((10, H::NoVerdict))),
-        HostsHolding    => (W::Converging,  Some((28, X::NotConverged)), None,                        Some((18, H::Converging))),
-        HostsConverging => (W::Converging,  Some((29, X::NotConverged)), None,                        Some((19, H::Converging))),
-        Reloading       => (W::Converging,  Some((30, X::Unknown)),      None,                        Some((20, H::Converging))),
-        ReindexOwed     => (W::Reindex,     Some((31, X::Differences)),  None,                        Some((21, H::Reindex))),
-        NoRepository    => (W::Unknown,     Some((32, X::Unknown)),      Some((17, S::Incomparable)), None),
-        Observing       => (W::Waiting,     Some((33, X::Unknown)),      Some((18, S::Observing)),    None),
-        HeldBack        => (W::Waiting,     Some((34, X::Differences)),  Some((20, S::Waiting)),      None),
-        Standby         => (W::Ok,          Some((35, X::Done)),         None,                        None),
+        Unguarded       => (W::Blocked,     Some((12, X::Differences)),  Some(( 5, S::Blocked)),      None),
+        Withheld        => (W::Waiting,     Some((13, X::Differences)),  Some(( 6, S::Waiting)),      None),
+        BlockedByPin    => (W::Pinned,      Some((14, X::Differences)),  Some(( 7, S::Pinned)),       None),
+        Blocked         => (W::Blocked,     Some((15, X::Differences)),  Some(( 8, S::Blocked)),      None),
+        BlockedByStop   => (W::Stopped,     Some((16, X::Differences)),  Some(( 9, S::Blocked)),      None),
+        BlockedByHosts  => (W::Converging,  Some((17, X::Differences)),  Some((10, S::Blocked)),      None),
+        OtherFiles      => (W::Blocked,     Some((18, X::Differences)),  Some((11, S::Blocked)),      None),
+        Stalled         => (W::Blocked,     Some((19, X::Differences)),  Some((12, S::Stalled)),      None),
+        Behind          => (W::Pending,     Some((20, X::Differences)),  Some((13, S::Pending)),      None),
+        Undeployed      => (W::Pending,     Some((21, X::Differences)),  Some((14, S::Pending)),      None),
+        VersionChanged  => (W::Pending,     Some((22, X::Differences)),  Some((15, S::Pending)),      None),
+        Drifted         => (W::Drifted,     Some((23, X::Differences)),  Some((16, S::Drifted)),      None),
+        Incomparable    => (W::Unknown,     Some((24, X::Unknown)),      Some((17, S::Incomparable)), None),
+        Released        => (W::Pending,     Some((25, X::Differences)),  Some((20, S::Pending)),      None),
+        Overdue         => (W::Unknown,     Some((26, X::Unknown)),      None,                        Some((12, H::NoVerdict))),
+        ReloadDelayed   => (W::Unknown,     Some((27, X::Unknown)),      None,                        Some((11, H::NoVerdict))),
+        UnreadRecord    => (W::Unknown,     Some((28, X::Unknown)),      None,                        Some((10, H::NoVerdict))),
+        HostsHolding    => (W::Converging,  Some((29, X::NotConverged)), None,                        Some((18, H::Converging))),
+        HostsConverging => (W::Converging,  Some((30, X::NotConverged)), None,                        Some((19, H::Converging))),
+        Reloading       => (W::Converging,  Some((31, X::Unknown)),      None,                        Some((20, H::Converging))),
+        ReindexOwed     => (W::Reindex,     Some((32, X::Differences)),  None,                        Some((21, H::Reindex))),
+        NoRepository    => (W::Unknown,     Some((33, X::Unknown)),      Some((18, S::Incomparable)), None),
+        Observing       => (W::Waiting,     Some((34, X::Unknown)),      Some((19, S::Observing)),    None),
+        HeldBack        => (W::Waiting,     Some((35, X::Differences)),  Some((21, S::Waiting)),      None),
+        Standby         => (W::Ok,          Some((36, X::Done)),         None,                        None),
         FailedOnHosts   => (W::Failed,      None,                        None,                        Some(( 6, H::Failed))),
         HostsBroken     => (W::Failed,      None,                        None,                        Some(( 7, H::Failed))),
         Suspect         => (W::Suspect,     None,                        None,                        None),
@@ -129,8 +130,9 @@ impl ClusterStatus {
 
     /// Returns whether the next commit is blocked, and no hold or live failure comes first.
     pub fn is_blocked(&self) -> bool {
-        self.leading()
-            .is_some_and(|leading| leading.blocked().is_some() || leading.kind() == OtherFiles)
+        self.leading().is_some_and(|leading| {
+            leading.blocked().is_some() || matches!(leading.kind(), OtherFiles | Unguarded)
+        })
     }
 
     /// Returns whether the cluster has the right commit and tree.

@@ -18,10 +18,6 @@ use treekeeper_model::{
 };
 use treekeeper_plan::saved::SavedFault;
 
-/// The warning of a command that was to drop safeguards from a daemon's record.
-pub const UNDROPPED_SAFEGUARDS: &str = "no safeguard was dropped, because only the daemon writes their \
-                                        record; repeat the sync with `--server`, or retire the daemon";
-
 /// The hint beside an orphan in a plan, which names the key that releases it and the flag that deletes it.
 pub const ORPHANS_GO_BY: &str = "[ownership] ignore releases it, --prune-roots deletes it";
 

@@ -18,6 +18,7 @@ use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH}
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::remedy::Fix;
+use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{DesiredTree, Problem, ZnodePath, counted, printable};
 use treekeeper_report::enforcement::Enforcement;
 use treekeeper_report::findings::{Finding, Level};
@@ -45,6 +46,7 @@ pub struct DoctorOptions<'a> {
     pub memory: Option<GenerationRecord>,
     pub solr: Option<Solr>,
     pub hardening: Option<Hardening>,
+    pub safeguards: Safeguards,
     /// This machine's clock, read once the servers have reported the newest write.
     pub clock: fn() -> Timestamp,
 }
@@ -245,6 +247,7 @@ async fn check_on_session(
 
     let rules = ServiceRules {
         lock: subject.lock,
+        safeguards: subject.safeguards.clone(),
         ..ServiceRules::default()
     };
     let mut observation = status::observe(session, &rules).await?;
@@ -259,6 +262,17 @@ async fn check_on_session(
         findings.push(finding_of("records", &fault.into()));
     }
 
+    if let Some(why) = rules.why_unguarded(&observation.records) {
+        let fix = "to sync or serve with this configuration, add these settings; `treekeeper explain TK1039` \
+                   shows how to drop them";
+        // Only a machine with a repository has a memory, and any other one is not meant to sync.
+        let finding = if subject.memory.is_some() {
+            Finding::fail
+        } else {
+            Finding::warning
+        };
+        findings.push(finding("safeguards", why, fix));
+    }
     findings.extend(cluster::daemon(observation.records.daemon));
     findings.extend(restore_warning(subject, &observation).map(cluster::rewound));
 

@@ -12,6 +12,7 @@ use treekeeper_engine::{self as engine, Connection, Updates};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::problem::Kind;
+use treekeeper_model::safeguards::Safeguards;
 use treekeeper_model::{Failure, Intent, Problem};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_report::audit::AuditEntry;
@@ -22,8 +23,7 @@ use treekeeper_session::runtime::Tokio;
 use treekeeper_status::next;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{
-    Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, Reviewed, RollbackBody,
-    SyncBody,
+    Action, ActionRequest, LockBody, Overrides, RestoreBody, ResumeBody, Reviewed, RollbackBody, SyncBody,
 };
 use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
@@ -384,7 +384,11 @@ impl ClusterService {
 
         let mut dropped = None;
         if overrides.drop_reload {
-            dropped = Some(Line::Text(drop_owed(run.connection.session()).await?));
+            let steps = drop_owed(run.connection.session(), &Safeguards::default()).await?;
+            let text = steps.map_or("No reload was owed.".to_owned(), |steps| {
+                format!("Dropped {steps}.")
+            });
+            dropped = Some(Line::Text(text));
         }
 
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;

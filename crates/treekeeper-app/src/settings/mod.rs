@@ -28,7 +28,7 @@ use treekeeper_config::{
 };
 use treekeeper_engine::Decrypters;
 use treekeeper_engine::solr::Solr;
-use treekeeper_git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, repository_name};
+use treekeeper_git::{GitOptions, ProcessLimits, ReadLimits, Snapshot, is_work_tree, repository_name};
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
@@ -549,6 +549,7 @@ impl Settings {
                 list: safeguards::of(&self.config),
                 actor: actor.clone(),
                 repository: self.configured_repository(),
+                is_work_tree: self.git_url().is_some_and(is_work_tree),
                 clone: self.stand_in.as_ref().and_then(|it| it.recorded_name.clone()),
             },
             on_refusal: self.config.health.as_ref().and_then(|keys| keys.on_failure),

@@ -24,7 +24,6 @@ use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use treekeeper_sync::operation::{HeldDrift, Mode};
 
-pub(crate) use recorded::{drops_safeguards, may_record};
 pub use request::{SyncRequest, Trigger, sync_request};
 pub use rules::ServiceRules;
 pub(crate) use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};

@@ -23,7 +23,7 @@ pub(super) fn check(
     gates: &mut Admission,
 ) -> Result<Option<Write>, Problem> {
     let Evidence { rules, records, .. } = evidence;
-    if !drops_safeguards(request, trigger, records) {
+    if !request.drops_lacking() {
         gates.lacking = rules.safeguards_to_honor(records);
     }
     // Neither a pull request nor a working tree is deployed from the machine that plans it.
@@ -46,17 +46,6 @@ pub(super) fn check(
     }
 
     Ok(write)
-}
-
-/// Returns whether a sync may write the record of the safeguards. A daemon that is not retired owns it.
-pub(crate) fn may_record(trigger: &Trigger, records: &Records) -> bool {
-    matches!(trigger, Trigger::LeaderPoll(_) | Trigger::DaemonRequest)
-        || (*trigger == Trigger::Command && records.daemon == DaemonPresence::None)
-}
-
-/// Returns whether a sync removes the safeguards that its configuration lacks from the record.
-pub(crate) fn drops_safeguards(request: &SyncRequest, trigger: &Trigger, records: &Records) -> bool {
-    request.drops_lacking() && may_record(trigger, records)
 }
 
 impl ServiceRules {

@@ -98,7 +98,7 @@ impl<P: Process> Daemon<P> {
                 ),
                 None => {
                     let why = self.why_unguarded(connection.session()).await?;
-                    why.map(|why| Problem::refused(why).with_code(Code::PROMOTION))
+                    why.map(|why| Problem::refused(why).with_code(Code::SAFEGUARDS))
                 }
             };
             match refusal {

@@ -26,7 +26,6 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 use treekeeper_convergence::agent::first;
-use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_reconciler::replica::Replica;
 use treekeeper_reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
@@ -95,6 +94,8 @@ pub struct Daemon<P: Process> {
     drifted: Arc<[ZnodePath]>,
     /// The last heal, if it was refused or has failed.
     failed_heal: Option<Attempt>,
+    /// The lack of safeguards that was logged last.
+    announced_lack: Option<String>,
     /// The queued actions, while this replica is the leader.
     actions: VecDeque<QueueEntry>,
     /// Whether an operator has aborted the last operation.
@@ -160,6 +161,7 @@ impl<P: Process> Daemon<P> {
             is_rewound: false,
             drifted: Arc::default(),
             failed_heal: None,
+            announced_lack: None,
             actions: VecDeque::new(),
             was_aborted: false,
             watching: None,
@@ -242,6 +244,13 @@ impl<P: Process> Daemon<P> {
 
         self.process.record(Progress::Ended(work, ending));
         self.publish();
+
+        let announced = std::mem::replace(&mut self.announced_lack, self.known.unguarded.clone());
+        if self.known.unguarded != announced
+            && let Some(why) = self.known.unguarded.clone()
+        {
+            self.process.announce(Notice::Unguarded(why)).await;
+        }
     }
 
     /// Sleeps until `until`, the next heartbeat or an event, such as a request for the cached live tree.

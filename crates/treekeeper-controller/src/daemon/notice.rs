@@ -28,6 +28,8 @@ pub enum Notice {
     Retried(Box<Receipt>),
     /// Self-healing skips these znodes, because they drift again after every heal.
     Contested(Vec<String>),
+    /// The configuration lacks a safeguard of the cluster, as this sentence says.
+    Unguarded(String),
     /// The role of this replica has changed.
     Elected(Role),
     /// The leader has started or finished an action.

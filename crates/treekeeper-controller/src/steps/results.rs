@@ -6,6 +6,7 @@ use treekeeper_model::follow_up::{
 };
 use treekeeper_model::history::Kind;
 use treekeeper_model::reindex::REINDEX_PATH;
+use treekeeper_model::safeguards::{Safeguard, Safeguards};
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{DataVersion, NAMED_MAX, Observed, Problem, Revision, listed, printable};
 use treekeeper_promotion::{Ledger, OnFailure, VerdictState};
@@ -16,47 +17,74 @@ use crate::connection::ClusterClient;
 use crate::service::{Round, Service};
 use crate::store::{follow_ups, ledger, records};
 
-/// Drops every owed step and reindex, clears the failures from the status, and returns a message for the operator.
+/// Drops the owed steps and reindexes that the `kept` safeguards do not cover, and clears their failures from the status.
+/// Returns their names, if there were any.
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> {
+pub async fn drop_owed(session: &impl ClusterClient, kept: &Safeguards) -> Result<Option<String>, Problem> {
     let stored = follow_ups::read(session, None).await?;
-    if !stored.records.is_empty() {
+    let steps = stored.known_owed().into_iter().flat_map(|it| &it.steps).cloned();
+    let (left, dropped): (Vec<_>, Vec<_>) = steps.partition(|step| kept.covers(&step.safeguard()));
+    let mut names = Vec::from_iter(dropped.iter().map(FollowUpStep::name));
+
+    let keeps_none = !kept.list.iter().any(Safeguard::is_step);
+    let close = |log: &mut FailureLog| {
+        for failure in &mut log.failures {
+            failure.is_open &= !keeps_none && !names.contains(&failure.step);
+        }
+    };
+    log(session, close).await?;
+
+    if !dropped.is_empty() || (keeps_none && !stored.records.is_empty()) {
         // The ledger notes that the commit was not loaded, so that no rollback chooses it.
         ledger::update(session, |_, _| {}).await?;
-    }
-    for path in &stored.records {
-        session.delete(path).await?;
+        match stored.known_owed() {
+            Some(owed) => drop(
+                replace(
+                    session,
+                    &stored.records,
+                    Owed {
+                        steps: left,
+                        ..owed.clone()
+                    },
+                )
+                .await?,
+            ),
+            None => {
+                names.push("the owed steps".to_owned());
+                for path in &stored.records {
+                    session.delete(path).await?;
+                }
+            }
+        }
     }
 
-    log(session, |log| {
-        log.failures.iter_mut().for_each(|it| it.is_open = false)
-    })
-    .await?;
+    if !kept.covers(&Safeguard::Solr) {
+        names.extend(drop_solr_records(session, &stored).await?);
+    }
+    Ok((!names.is_empty()).then(|| names.join(", ")))
+}
+
+/// Drops the reloads of skipped replicas and the reindexes, and returns their names.
+async fn drop_solr_records(session: &impl ClusterClient, stored: &FollowUps) -> Result<Vec<String>, Problem> {
+    let mut names = Vec::new();
     if stored.known_skipped().is_some() {
         records::update(session, |skipped: &mut SkippedReplicas| {
             skipped.configsets.clear()
         })
         .await?;
+        names.push("the reloads of the skipped replicas".to_owned());
     }
 
     if !stored.known_reindexes().is_empty() || stored.reindexes.fault().is_some() {
         session.delete(REINDEX_PATH).await?;
     }
-
-    let steps = stored.known_owed().into_iter().flat_map(|it| &it.steps);
-    let mut names = Vec::from_iter(steps.map(FollowUpStep::name));
     let collections = Vec::from_iter(stored.owed_reindexes().map(|it| printable(&it.collection)));
     if !collections.is_empty() {
         names.push(format!("the reindex of {}", listed(&collections, NAMED_MAX)));
     }
-    Ok(match stored.records.len() {
-        _ if !names.is_empty() => format!("Dropped {}.", names.join(", ")),
-        0 if stored.known_skipped().is_some() => "Dropped the reloads of the skipped replicas.".to_owned(),
-        0 => "No reload was owed.".to_owned(),
-        _ => "Dropped the owed steps.".to_owned(),
-    })
+    Ok(names)
 }
 
 /// Stores the results of an attempt, made while the cluster had `commit`.

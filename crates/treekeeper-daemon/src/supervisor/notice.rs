@@ -74,6 +74,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
         // The journal records actions together with their outcomes.
         Notice::Action(_) => None,
+        Notice::Unguarded(why) => Some(Note::new(ActivityKind::Refusal, sentence(why))),
         Notice::Unreachable(problem) => Some(Note::new(ActivityKind::Failure, sentence(problem.message()))),
     }
 }

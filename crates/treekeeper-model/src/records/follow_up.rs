@@ -14,6 +14,7 @@ use super::history::Kind;
 use super::record::{self, Declaration, Record};
 use super::reindex::{BreakingChange, Marks, Reindex, Reindexes};
 use super::skipped::SkippedReplicas;
+use crate::safeguards::Safeguard;
 use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
 
 /// The path prefix of all follow-up znodes.
@@ -23,7 +24,7 @@ pub const OWED_PREFIX: &str = "/treekeeper/follow-up-owed-";
 /// The ephemeral znode of the process that runs the pending steps.
 pub const CLAIM_PATH: &str = "/treekeeper/follow-up-claim";
 /// The znode of the [`FailureLog`].
-pub const FAILURES_PATH: &str = "/treekeeper/follow-up-failures";
+pub const FAILURES_PATH: &str = record::FAILURES.path;
 
 /// The maximum size of the changed paths that a record keeps for one hook.
 const PATHS_BYTES_MAX: usize = 64 << 10;
@@ -293,6 +294,19 @@ impl FollowUpStep {
             globs,
             paths: bounded(paths),
             is_optional: true,
+        }
+    }
+
+    /// Returns the safeguard that asks for the step.
+    pub fn safeguard(&self) -> Safeguard {
+        match self {
+            FollowUpStep::Reload(_) => Safeguard::Solr,
+            FollowUpStep::Hook {
+                globs, is_optional, ..
+            } => Safeguard::AfterSync {
+                paths: globs.clone(),
+                is_required: !is_optional,
+            },
         }
     }
 

@@ -10,7 +10,7 @@ use super::record::{self, Declaration, Record};
 use crate::{NAMED_DETAILED_MAX, OnDrift, listed, printable};
 
 /// The znode of the [`SafeguardRecord`].
-pub const SAFEGUARDS_PATH: &str = "/treekeeper/safeguards";
+pub const SAFEGUARDS_PATH: &str = record::SAFEGUARDS.path;
 
 /// A setting of the machine configuration that protects a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,6 +64,8 @@ pub struct Safeguards {
     pub actor: String,
     /// The host and the path of the configured URL.
     pub repository: Option<String>,
+    /// Whether that URL is a clone with a work tree.
+    pub is_work_tree: bool,
     /// The machine and the directory of the clone that deploys the cluster without a configured URL.
     pub clone: Option<String>,
 }
@@ -75,6 +77,9 @@ pub struct SafeguardRecord {
     /// See [`Safeguards::repository`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
+    /// See [`Safeguards::is_work_tree`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_work_tree: bool,
     /// See [`Safeguards::clone`]; only kept until a repository is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone: Option<String>,
@@ -165,7 +170,8 @@ impl Safeguards {
         self.covers(&Safeguard::Health { has_check: false })
     }
 
-    fn covers(&self, safeguard: &Safeguard) -> bool {
+    /// Returns whether the configuration protects at least as much as a safeguard.
+    pub fn covers(&self, safeguard: &Safeguard) -> bool {
         self.list.iter().any(|ours| ours.covers(safeguard))
     }
 }
@@ -187,11 +193,21 @@ impl SafeguardRecord {
                     by: configured.actor.clone(),
                 })
         };
-        let repository = configured.repository.as_ref().or(self.repository.as_ref());
+        // One person's work tree must not take the place of the team's repository.
+        let is_kept = self.repository.is_some()
+            && self.repository != configured.repository
+            && configured.is_work_tree
+            && !self.is_work_tree;
+        let (repository, is_work_tree) = if is_kept || configured.repository.is_none() {
+            (self.repository.as_ref(), self.is_work_tree)
+        } else {
+            (configured.repository.as_ref(), configured.is_work_tree)
+        };
         let clone = configured.clone.as_ref().or(self.clone.as_ref());
         SafeguardRecord {
             safeguards: configured.list.iter().map(recorded).collect(),
             repository: repository.cloned(),
+            is_work_tree,
             clone: if repository.is_none() {
                 clone.cloned()
             } else {

@@ -178,6 +178,9 @@ impl NotifiedState {
             news.push(alone(event, text, report.commit()));
         }
 
+        if report.is_leader() && !report.has(Kind::Unguarded) {
+            self.refused.take_if(|refused| *refused == unguarded());
+        }
         if let Some(refused) = refusal(report)
             && self.refused.as_ref() != Some(&refused)
         {
@@ -545,6 +548,14 @@ fn returned_changes(report: &ClusterStatus) -> String {
 
 /// Returns the refused commit and the reasons; `None` if the sync only waits for hosts.
 fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
+    // The lack is news once, whichever commits it then blocks.
+    if report
+        .leading()
+        .is_some_and(|leading| leading.kind() == Kind::Unguarded)
+    {
+        return Some(unguarded());
+    }
+
     // A failed commit has an event of its own.
     let is_refused = report.is_blocked()
         && !report.has(Kind::BlockedByHosts)
@@ -556,6 +567,11 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     let target = report.target()?.to_string();
     let codes = report.codes().iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))
+}
+
+/// Returns the refusal of a daemon that lacks a safeguard.
+fn unguarded() -> (String, Vec<String>) {
+    (String::new(), vec![Code::SAFEGUARDS.as_str().to_owned()])
 }
 
 /// Returns the abbreviated id of a commit.

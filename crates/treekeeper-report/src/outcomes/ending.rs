@@ -125,7 +125,7 @@ impl Ending {
                 .into_iter()
                 .chain(receipt.notes.clone())
                 .chain(follow_up::manual_reloads(receipt))
-                .chain(receipt.unchecked())
+                .chain(receipt.all_notices())
                 .chain(receipt.unfollowed.clone())
                 .collect(),
             reloads: receipt.reloads.clone(),
@@ -199,7 +199,7 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     }
     lines.extend(
         receipt
-            .unchecked()
+            .all_notices()
             .map(|note| Line::Text(format!("note: {note}"))),
     );
     // A daemon logs this note once, and not with each outcome.

@@ -102,7 +102,7 @@ impl MaskedPlan {
                 );
                 lines.extend(
                     receipt
-                        .unchecked()
+                        .all_notices()
                         .map(|note| Line::Text(format!("note: {note}"))),
                 );
                 lines.extend(summary::notes(receipt));

@@ -11,7 +11,7 @@ use treekeeper_sync::gate::Blocker;
 use super::progress::{CommitProgress, CommitState, StageProgress};
 
 /// The conditions under which no promotion deploys anything.
-const HOLDS: [Kind; 10] = [
+const HOLDS: [Kind; 11] = [
     Kind::Unreachable,
     Kind::Stopped,
     Kind::StopDue,
@@ -22,6 +22,7 @@ const HOLDS: [Kind; 10] = [
     Kind::HostsBroken,
     Kind::HostsAbsent,
     Kind::OtherFiles,
+    Kind::Unguarded,
 ];
 
 /// The clusters of a stage, or of a fleet without stages, with the most troubled first.

@@ -202,6 +202,7 @@ impl Situation<'_> {
             Is::Incomparable(UnknownDrift::Removed(_)) if self.next_commit().is_some() => Vec::new(),
             Is::Stalled(_) | Is::Incomparable(_) => diagnose("check the repository and the servers"),
             Is::GitDown(failure) => vec![for_failing_fetch(failure)],
+            Is::Unguarded(_) => safe_steps(&LiftBlocker::DaemonSafeguards, Command::Serve),
             Is::OtherFiles(_) => safe_steps(&LiftBlocker::Takeover, Command::Sync),
 
             Is::Failed(_) | Is::FailedOnHosts(_) | Is::Suspect(_) => self.recovery(),

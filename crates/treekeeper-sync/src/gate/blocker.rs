@@ -316,6 +316,10 @@ impl Blocker {
                 lift: LiftBlocker::Pause,
                 ..
             }) => Code::PAUSED,
+            Blocker::Withheld(Withheld {
+                lift: LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards,
+                ..
+            }) => Code::SAFEGUARDS,
             Blocker::Withheld(_) => Code::PROMOTION,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,

@@ -42,6 +42,10 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         }
         LiftBlocker::Approval { stage, commit } => return vec![approve(stage, commit)],
         LiftBlocker::Turn => return promotion(None),
+        LiftBlocker::DaemonSafeguards => {
+            return or_drop("add these settings to the daemon's configuration, and reload it");
+        }
+        LiftBlocker::Safeguards { has_daemon } => return or_drop(safeguards(*has_daemon, command)),
         LiftBlocker::Promotion(skipped) => return promotion(skipped.as_ref()),
         LiftBlocker::MissingHosts(_) => {
             let text = "start the agents of the missing hosts, or use `hosts remove` or `hosts drain`";
@@ -90,7 +94,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::OtherBranch { recorded, ours } => other_branch(recorded.as_deref(), ours),
         LiftBlocker::Protection(protected_by) => protected(*protected_by).into(),
         LiftBlocker::FirstConflict(_) => {
-            "to keep the live value, copy it into the repository and commit".into()
+            "to keep the live value, copy it into the repository and commit; if an application writes the \
+             znode, add it to `ignore` in [ownership] instead"
+                .into()
         }
         LiftBlocker::BackupSize => of_backup("raise `bytes_max` in [backup]", command),
         LiftBlocker::BackupStore => {
@@ -101,10 +107,6 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             command,
         ),
         LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
-        LiftBlocker::DaemonSafeguards => {
-            "add these settings to the daemon's configuration, and reload it".into()
-        }
-        LiftBlocker::Safeguards { has_daemon } => safeguards(*has_daemon, command).into(),
         LiftBlocker::UnreadStops(cluster) => format!(
             "in {cluster}, grant read permission on {PAUSES_PATH}; if that znode is damaged, delete it and \
              repeat any stop or pause that still applies"
@@ -268,6 +270,15 @@ fn after_restore(command: Command) -> Vec<Step> {
         Step::new(StepKind::Decide, "then accept the restore")
             .running(resume)
             .which("lets the next sync deploy the newest commit"),
+    ]
+}
+
+/// Returns the advice for lacking safeguards, and the flags that drop them.
+fn or_drop(advice: &str) -> Vec<Step> {
+    let drop = "to drop these safeguards for good, sync with `--outside-stages --adopt`";
+    vec![
+        Step::new(StepKind::Decide, advice),
+        Step::new(StepKind::Override, drop),
     ]
 }
 

@@ -4,6 +4,7 @@
 //! previous one.
 
 use treekeeper_daemon::supervisor::Notice;
+use treekeeper_model::code::Code;
 use treekeeper_model::{listed, printable};
 use treekeeper_reconciler::Role;
 use treekeeper_report::audit::AuditEntry;
@@ -63,6 +64,10 @@ impl DaemonLog {
             Notice::Retried(receipt) => self.retried(receipt),
             // These znodes drifted again after every heal, so self-healing now skips them.
             Notice::Contested(paths) => contested(paths),
+            Notice::Unguarded(why) => say::warning(&format!(
+                "this daemon can neither deploy nor heal: {why} [{}]",
+                Code::SAFEGUARDS
+            )),
             Notice::Unreachable(problem) => say::problem_of(problem, Command::Serve),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),
             Notice::Elected(Role::Standby) if !self.quiet => {

@@ -203,6 +203,7 @@ fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
             | Condition::Broken
             | Condition::HostsBroken(_)
             | Condition::StopDue
+            | Condition::Unguarded(_)
             | Condition::OtherFiles(_) => others.push(("warning", condition.message())),
             Condition::Applying { .. } if report.state() != condition.state() => {
                 others.push(("warning", condition.message()))

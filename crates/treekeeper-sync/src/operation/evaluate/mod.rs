@@ -79,6 +79,7 @@ pub(crate) async fn read_files(
         roots: Arc::clone(&files.desired.roots),
         sources: Arc::clone(&files.names),
         mounts: Arc::clone(&files.mounts),
+        has_configset: reading.operation.context.follow_ups.reloads_solr && has_configset(&files.desired),
     };
     for warning in files
         .desired
@@ -118,6 +119,11 @@ pub(crate) async fn read_files(
         commit.rollback_recurrence = commit.recurrence_of(&change, run, reading).await?;
     }
     Ok(commit)
+}
+
+fn has_configset(DesiredTree { tree, .. }: &DesiredTree) -> bool {
+    tree.walk()
+        .any(|id| tree.name(id) == "configs" && tree.children(id).next().is_some())
 }
 
 impl Deployment<'_> {

@@ -10,7 +10,7 @@ use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, 
 use self::unusable::unusable;
 use super::run::{End, LastSync, Run};
 use super::{AbsentNodes, Before, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
-use crate::gate::{self, Admission, Asked, Blocker, CommitFacts, Policy, Question};
+use crate::gate::{Admission, Asked, Blocker, CommitFacts, Policy, Question};
 
 /// The cluster as an operation has read it last.
 #[derive(Clone)]
@@ -36,6 +36,12 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         last_synced: cluster.current(),
         altered_by_hand: altered_by_hand(&cluster),
     };
+    let mut roots = cluster
+        .state
+        .state()
+        .into_iter()
+        .flat_map(|state| state.roots.iter());
+    run.receipt.files.has_configset = roots.any(|root| root.split('/').any(|name| name == "configs"));
     if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
         run.receipt
             .notes

@@ -2,7 +2,6 @@
 //!
 //! The wording of [`Event`] is a contract (docs/adopt/migration.md, "Log lines"); the command line adds colours and prefixes.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,18 +10,15 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Failure, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
-    printable,
+    AllowKind, Allowed, ClusterVersion, Failure, Revision, RootScope, TargetBranch, Zxid, printable,
 };
-use treekeeper_plan::saved::PlanBase;
-use treekeeper_plan::{Batch, LastWrite, Origins, Plan};
+use treekeeper_plan::{Batch, LastWrite, Plan};
 use treekeeper_solr::{NeededReload, SchemaFinding, abridged};
 use treekeeper_treefile::Diagnostic;
 
 use super::results::{Before, CommitFiles, Guidance, Preview, Writes};
-use crate::action::{Step, SyncBody};
 use crate::gate::{Asked, Blocker};
-use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
+use crate::operation::{Backup, LockHeld, Op, Restricted, Stale};
 
 /// The time after which a running fetch is reported, since its timeout can take minutes.
 pub const FETCH_OVERDUE: Duration = Duration::from_secs(15);
@@ -207,6 +203,8 @@ pub struct Receipt {
     pub warnings: Vec<String>,
     /// Notes, which are less important than warnings.
     pub notes: Vec<String>,
+    /// The notes that even a quiet command prints; see [`Receipt::all_notices`].
+    pub notices: Vec<String>,
     /// The sentences about changed files that have no effect; each is also a warning or a note.
     pub without_effect: Vec<String>,
     /// The znodes that a comparison's plan leaves to applications.
@@ -288,12 +286,13 @@ impl Receipt {
         }
     }
 
-    /// Returns the notes about unchecked changes of configsets, which even a quiet command prints.
-    pub fn unchecked(&self) -> impl Iterator<Item = String> {
-        self.schema_findings
-            .iter()
-            .filter(|finding| finding.is_note())
-            .map(|finding| finding.message.clone())
+    /// Returns the notices, and those about unchecked changes of configsets.
+    pub fn all_notices(&self) -> impl Iterator<Item = String> {
+        let unchecked = self.schema_findings.iter().filter(|finding| finding.is_note());
+        unchecked
+            .map(|finding| &finding.message)
+            .chain(&self.notices)
+            .cloned()
     }
 
     /// Returns the blockers that have refused a sync, or that would refuse a sync of the plan.

@@ -1,25 +1,15 @@
 //! The parts of a [`Receipt`](crate::operation::Receipt) that are each the result of one step.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
-use treekeeper_model::cluster::ClusterState;
-use treekeeper_model::code::Code;
-use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Failure, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
-    printable,
-};
+use treekeeper_model::{ClusterVersion, Mount, Revision, RootScope, ZnodePath};
+use treekeeper_plan::Origins;
 use treekeeper_plan::saved::PlanBase;
-use treekeeper_plan::{Batch, LastWrite, Origins, Plan};
-use treekeeper_solr::{NeededReload, SchemaFinding};
-use treekeeper_treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
-use crate::gate::{Asked, Blocker};
-use crate::operation::{Backup, CheckOutcome, LockHeld, Op, Restricted, Stale};
+use crate::gate::Blocker;
+use crate::operation::CheckOutcome;
 
 /// Step 1: the cluster before the operation.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +31,8 @@ pub struct CommitFiles {
     pub sources: Arc<[String]>,
     /// See [`ValidFiles::mounts`](crate::operation::ValidFiles::mounts).
     pub mounts: Arc<[Mount]>,
+    /// Whether the tree has a Solr configset. Until the files are read, the names of the deployed roots decide.
+    pub has_configset: bool,
 }
 
 /// The results that only a plan or a dry run has.

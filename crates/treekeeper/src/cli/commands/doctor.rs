@@ -19,7 +19,7 @@ use crate::cli::{fold, hints};
 /// Check the servers, permissions and repository
 ///
 /// This command checks git, the repository, server versions, the session and its latency, permissions, open
-/// ACLs, hardening, quotas, the request size limit, the lock, other syncers, the clock, Solr and the URL of
+/// ACLs, hardening, safeguards, quotas, the request size limit, the lock, other syncers, the clock, Solr and the URL of
 /// [health]. It changes nothing, runs no configured command, and exits with 1 if a check fails; warnings are
 /// not failures.
 #[derive(Debug, Args)]
@@ -43,6 +43,9 @@ pub fn run(global: &Global, _: &DoctorArgs) -> Result<Exit, Problem> {
         memory: settings.memory_of(&connection),
         solr: settings.solr()?,
         hardening: settings.hardening()?,
+        safeguards: settings
+            .syncer(connection.clone(), None, String::new())?
+            .safeguards(),
     };
     findings.extend(block_on(async |cancel| {
         let checks = async {

@@ -13,7 +13,7 @@ use treekeeper_sync::remedies::{self, Command};
 
 use super::admit::{Admitted, admit};
 use super::connection::{ClusterClient, Connection};
-use super::operate::{Backlog, finish, finish_forced, may_be_outdated, operate};
+use super::operate::{Backlog, finish, finish_forced, may_be_outdated, note_answered_restore, operate};
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, Session, Task};
 use super::store::{ledger, records, status};
@@ -72,6 +72,7 @@ pub async fn sync<S: Service>(
 
     let session = run.connection.session();
     let recording = safeguards::record(
+        service,
         session,
         request,
         trigger,
@@ -143,9 +144,13 @@ async fn drive<S: Service>(
     }
 
     let mut receipt = service.drive(Task::Sync(request, &clearance), run).await;
-    // A server that lags behind the leader also shows an older state.
-    if receipt.restored_generation().is_some() && may_be_outdated(service, &receipt, run).await {
-        receipt = service.drive(Task::Sync(request, &clearance), run).await;
+    // A rebuilt cluster, and a server that lags behind the leader, also show an older state.
+    if receipt.restored_generation().is_some() {
+        Box::pin(note_answered_restore(service, &receipt, run)).await;
+        clearance.gates.seen = service.seen_generations(records);
+        if clearance.gates.seen != seen || may_be_outdated(service, &receipt, run).await {
+            receipt = service.drive(Task::Sync(request, &clearance), run).await;
+        }
     }
     if let Some(generation) = receipt.restored_generation() {
         service.notice_restore(generation, records);

@@ -1,11 +1,12 @@
 //! The execution of an operation together with its follow-up steps.
 
-use treekeeper_model::Problem;
+use treekeeper_model::cluster::{OWN_PATH, StateNode};
+use treekeeper_model::{Observed, Problem};
 use treekeeper_plan::Plan;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::exchange::Client;
-use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::connection::{ClusterClient, Connection};
@@ -48,15 +49,37 @@ pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Bac
     }
 }
 
-/// Ends this machine's warning of a restore once that is answered. The status reports the answer of a daemon.
-async fn note_answered_restore<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
+/// Ends this machine's warning of a restore once that is answered, or if the cluster was rebuilt instead. The status
+/// reports the answer of a daemon.
+pub(super) async fn note_answered_restore<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
     if older_generation(service, receipt).is_none() {
         return;
     }
-    let read = records::read(run.connection.session());
-    if let Some(Ok(records)) = service.runtime().until_cancelled(run.cancel, read).await {
+
+    let session = run.connection.session();
+    let read = async { Ok::<_, Problem>((records::read(session).await?, build_time(session).await?)) };
+    if let Some(Ok((records, built))) = service.runtime().until_cancelled(run.cancel, read).await {
         service.seen_generations(&records);
+        if let Some(built) = built {
+            service.notice_rebuild(built);
+        }
     }
+}
+
+/// Returns when treekeeper's znodes were created, if syncs have written all generations since.
+///
+/// A restore of the servers keeps that time. A tool that copies znodes creates the state with one write.
+async fn build_time(session: &impl ClusterClient) -> Result<Option<Timestamp>, Problem> {
+    let cluster = session.read_cluster(Depth::Versions).await?;
+    let is_written_here = match &cluster.state {
+        Observed::Known(StateNode::Present(state, writes)) => {
+            u64::from(writes.0.unsigned_abs()) >= state.generation
+        }
+        _ => false,
+    };
+
+    let created = session.stat(OWN_PATH).await?.filter(|_| is_written_here);
+    Ok(created.and_then(|stat| Timestamp::from_millisecond(stat.ctime_ms).ok()))
 }
 
 /// Returns whether an operation may have read an older generation only because another process has synced since.
@@ -87,24 +110,37 @@ fn older_generation(service: &impl Service, receipt: &Receipt) -> Option<u64> {
 
 /// Records each `[[allow]]` entry that has taken effect, since a daemon's own sync has no entry in the audit log.
 async fn audit_allowances<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
-    let runtime = service.runtime();
     for note in receipt.synced_plan().into_iter().flat_map(Plan::allowed_notes) {
-        let entry = AuditEntry::new(
-            &runtime.new_id(),
-            runtime.time(),
-            &service.rules().actor,
-            "allow",
-            &note,
-            None,
-        );
         let ended = Conclusion::of_receipt(receipt, Command::Sync, "Synced");
-        audit::record_or_warn(
+        audit_event(
+            service,
             run.connection.session(),
-            &entry.concluded(&ended, runtime.time()),
+            ("allow", &note),
+            &ended,
             "an [[allow]] entry",
         )
         .await;
     }
+}
+
+/// Adds an event of this kind and description to the audit log. `subject` names it in the warning of a failure.
+pub(super) async fn audit_event(
+    service: &impl Service,
+    session: &impl ClusterClient,
+    (kind, description): (&str, &str),
+    ended: &Conclusion,
+    subject: &str,
+) {
+    let runtime = service.runtime();
+    let entry = AuditEntry::new(
+        &runtime.new_id(),
+        runtime.time(),
+        &service.rules().actor,
+        kind,
+        description,
+        None,
+    );
+    audit::record_or_warn(session, &entry.concluded(ended, runtime.time()), subject).await;
 }
 
 /// Runs the follow-up steps of a forced sync, after clearing an earlier failure of its commit.

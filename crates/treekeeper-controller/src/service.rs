@@ -88,6 +88,9 @@ pub trait Service: Clone {
     /// Remembers that this machine has noticed a restore, at this generation and with these records.
     fn notice_restore(&self, _generation: u64, _records: &Records) {}
 
+    /// Forgets the generations that this machine has seen before the cluster was built anew at this time.
+    fn notice_rebuild(&self, _built: Timestamp) {}
+
     /// Returns the state that a daemon on this machine has stored last.
     fn last_state(&self) -> LastState {
         LastState::default()

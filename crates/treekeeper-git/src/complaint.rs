@@ -162,7 +162,7 @@ pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
     } else if lacks_credential(detail) {
         format!(
             "store a token for this user with a git credential helper, then test access with `git ls-remote \
-             {url}`"
+             {url}` outside any clone: a login in a clone's configuration, as from a CI checkout, is not used"
         )
     } else if is_refused_credential(detail) {
         format!("renew this user's git credential or add one, then test access with `git ls-remote {url}`")

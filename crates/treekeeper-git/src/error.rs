@@ -421,7 +421,10 @@ impl GitError {
             GitError::NoDefaultBranch { .. } => {
                 "choose the branch that the cluster follows with `--branch`".to_owned()
             }
-            GitError::RevisionMissing { .. } => "list the branches and tags: `git ls-remote URL`".to_owned(),
+            GitError::RevisionMissing { .. } => {
+                "if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags"
+                    .to_owned()
+            }
             GitError::RevisionAmbiguous { revision, .. } => {
                 format!("use the full commit id, refs/heads/{revision} or refs/tags/{revision}")
             }

@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
-use super::address::{ServerAddress, holds_more_than_a_path};
+use percent_encoding::percent_decode_str;
+
+use super::address::{ServerAddress, holds_more_than_a_path, is_name};
 
 /// Returns the name under which a cluster records a repository: its host and path, or the canonical local path.
 ///
-/// The name has no scheme, credentials or port, so the ssh and https URLs of one repository have the same.
+/// The name has no scheme, password or port. It has the ssh user only if the path may be in that user's home directory.
 pub fn repository_name(address: &str) -> Option<String> {
     let Some(path) = server_path(address) else {
         return directory_name(address.trim_start_matches("file://"));
@@ -16,7 +18,80 @@ pub fn repository_name(address: &str) -> Option<String> {
         return None;
     }
 
-    Some(format!("{}/{path}", ServerAddress::split(address)?.host()?))
+    let server = ServerAddress::split(address)?;
+    let is_in_home = match server.scheme {
+        None => !server.path.starts_with(['/', '~']) || server.path.starts_with("~/"),
+        Some(scheme) => scheme.contains("ssh") && server.path.starts_with("~/"),
+    };
+    let user = server
+        .user
+        .filter(|user| is_in_home && *user != "git" && user.split('@').all(is_name));
+    let user = user.map(|user| format!("{user}@")).unwrap_or_default();
+    Some(format!("{user}{}/{path}", server.host()?))
+}
+
+/// Returns whether two results of [`repository_name`] name one repository.
+pub(crate) fn is_same_repository(one: &str, other: &str) -> bool {
+    match (OnServer::of(one), OnServer::of(other)) {
+        (Some(one), Some(other)) => {
+            // A forge's URL has any user or none, and only two users have two home directories.
+            let is_same_home = one.user.is_none() || other.user.is_none() || one.user == other.user;
+            let is_same_path = one.path == other.path || one.is_https_of(&other) || other.is_https_of(&one);
+            one.host == other.host && is_same_home && is_same_path
+        }
+        _ => one == other,
+    }
+}
+
+/// The parts of a repository's name, in lower case.
+struct OnServer {
+    user: Option<String>,
+    host: String,
+    path: Vec<String>,
+}
+
+impl OnServer {
+    /// Splits a name; `None` for a directory.
+    fn of(name: &str) -> Option<OnServer> {
+        let name = percent_decode_str(name).decode_utf8_lossy().to_lowercase();
+        let (server, path) = name.split_once('/').filter(|(server, _)| !server.is_empty())?;
+        let (mut user, mut host) = server
+            .rsplit_once('@')
+            .map_or((None, server), |(user, host)| (Some(user), host));
+        let mut path = Vec::from_iter(path.trim_start_matches("~/").trim_end_matches(".git").split('/'));
+
+        // Azure DevOps has other hosts for ssh, and former ones that name the organization.
+        if host == "dev.azure.com" || host == "ssh.dev.azure.com" || host.ends_with(".visualstudio.com") {
+            if path[0] == "v3" && host.contains("ssh.") {
+                path.remove(0);
+            } else if let Some(organization) = host.strip_suffix(".visualstudio.com") {
+                path.insert(0, organization);
+            }
+            path.retain(|name| !["_git", "defaultcollection"].contains(name));
+            // A URL may leave out a project that has the name of its repository.
+            if let [_, repository] = path[..] {
+                path.push(repository);
+            }
+            (user, host) = (None, "dev.azure.com");
+        }
+
+        Some(OnServer {
+            user: user.map(str::to_owned),
+            host: host.to_owned(),
+            path: path.into_iter().map(str::to_owned).collect(),
+        })
+    }
+
+    /// Returns whether the path is another one with the prefix that Bitbucket Server or Gerrit adds for https.
+    fn is_https_of(&self, ssh: &OnServer) -> bool {
+        let prefix = self
+            .path
+            .strip_suffix(&ssh.path[..])
+            .unwrap_or_default()
+            .join("/");
+        let is_bitbucket = prefix.rsplit('/').next() == Some("scm") && ssh.path.len() == 2;
+        is_bitbucket || ["a", "r", "r/a", "gerrit", "gerrit/a"].contains(&&prefix[..])
+    }
 }
 
 /// Returns the name of a local repository, which may be on a disk that is not mounted.
@@ -123,6 +198,40 @@ mod tests {
             "https://host/",
         ] {
             assert_eq!(server_path(local), None, "{local}");
+        }
+    }
+
+    #[test]
+    fn urls_of_one_repository_match_on_each_forge() {
+        const SAME: &str = "
+            https://git.example.com/Ops/Trees.git  git@git.example.com:ops/trees.git
+            https://git.example.com/ops/trees  gitea@git.example.com:ops/trees
+            https://git.example.com/scm/ops/trees.git  ssh://git@git.example.com:7999/ops/trees.git
+            https://git.example.com/bitbucket/scm/OPS/trees  ssh://git@git.example.com:7999/ops/trees.git
+            https://git.example.com/a/ops/trees  ssh://ada@git.example.com:29418/ops/trees
+            https://git.example.com/r/a/trees  ssh://ada@example.com@git.example.com:29418/trees
+            https://acme@dev.azure.com/acme/My%20Ops/_git/trees  git@ssh.dev.azure.com:v3/acme/My%20Ops/trees
+            https://dev.azure.com/acme/_git/trees  git@ssh.dev.azure.com:v3/acme/trees/trees
+            https://acme.visualstudio.com/ops/_git/trees  acme@vs-ssh.visualstudio.com:v3/acme/ops/trees
+            ada@host:trees.git  ssh://ada@host/~/trees.git
+            ada@host:/srv/trees.git  bob@host:/srv/trees.git
+            ada@host:~ci/trees.git  bob@host:~ci/trees.git";
+        const OTHER: &str = "
+            ada@host:trees.git  bob@host:trees.git
+            ssh://ada@host/~/trees.git  ssh://bob@host/~/trees.git
+            ssh://host/~ada/trees.git  ssh://host/~bob/trees.git
+            https://git.example.com/scm/~ada/trees.git  ssh://git@git.example.com/ops/trees.git
+            https://git.example.com/ada/ops/trees  git@git.example.com:ops/trees
+            https://git.example.com/ops/trees  https://other.example.com/ops/trees
+            https://dev.azure.com/acme/ops/_git/trees  git@ssh.dev.azure.com:v3/fork/ops/trees
+            /srv/Trees.git  /srv/trees.git";
+
+        for (table, is_same) in [(SAME, true), (OTHER, false)] {
+            for row in table.trim().lines() {
+                let names = Vec::from_iter(row.split_whitespace().map(|url| repository_name(url).unwrap()));
+                assert_eq!(is_same_repository(&names[0], &names[1]), is_same, "{row}");
+                assert_eq!(is_same_repository(&names[1], &names[0]), is_same, "{row}");
+            }
         }
     }
 }

@@ -174,11 +174,12 @@ fn ssh(address: &ServerAddress<'_>) -> Result<GitUrl, &'static str> {
         None => ("", ':', "expected [USER@]HOST:PATH"),
     };
     check_server(address, malformed)?;
-    // ssh would take such a path for an option.
-    if !user.is_none_or(is_name) || path.starts_with('-') {
+    // The user may be an email address. ssh would take a path that starts with a hyphen for an option.
+    let mut names = user.into_iter().flat_map(|user| user.splitn(2, '@'));
+    if !names.clone().all(is_name) || path.starts_with('-') {
         return Err(malformed);
     }
-    if user.is_some_and(looks_like_token) {
+    if names.any(looks_like_token) {
         return Err("the user name appears to be a token, which ssh would expose to other local users");
     }
 
@@ -275,6 +276,7 @@ mod tests {
                 "ssh://git@host:2222/~me/trees.git",
             ),
             ("ssh://[::1]:22/trees.git", "ssh://[::1]:22/trees.git"),
+            ("ada@example.com@host:trees", "ada@example.com@host:trees"),
             ("git@bitbucket.org:zc/cluster", "git@bitbucket.org:zc/cluster"),
             ("git.01:trees.git", "git.01:trees.git"),
             ("ssh://git@10.1:22/trees.git", "ssh://git@10.1:22/trees.git"),

@@ -10,6 +10,7 @@ use treekeeper_model::Revision;
 use super::read::is_layer_file;
 use super::server_path::repository_name;
 use super::worktree::{WorktreeError, git, is_partial_clone, is_shallow, place_of, run};
+use crate::server_path::is_same_repository;
 
 /// A clone with a working tree, which git is willing to read.
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ impl CloneRemote {
     pub fn is(&self, repository: &str) -> bool {
         [&self.url, &self.written_url]
             .iter()
-            .any(|url| repository_name(url).as_deref() == Some(repository))
+            .any(|url| repository_name(url).is_some_and(|name| is_same_repository(&name, repository)))
     }
 }
 

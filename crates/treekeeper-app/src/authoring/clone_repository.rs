@@ -28,7 +28,7 @@ use crate::settings::Settings;
 
 /// The name of the commit that is checked out.
 const HEAD: &str = "HEAD";
-const PUSH_FIRST: &str = "push it first: a clone deploys only pushed commits";
+const PUSH_FIRST: &str = "push it first: without --url, a clone uses only pushed commits";
 /// How many remotes are fetched in search of the deployed commit.
 const REMOTES_MAX: usize = 8;
 
@@ -326,16 +326,17 @@ pub async fn decide(
 
     // A remote that was just added lacks the clone's commits until the first push.
     let reason = reasons.join("; ");
-    if access == Access::Deploy
+    if access != Access::Past
         && (cluster.is_new() || cluster.belongs_to(&candidates.clone))
         && let [remote] = &candidates.remotes[..]
         && let Some(head) = candidates.clone.commit(HEAD)
         && !candidates.clone.has_pushed(&head, remote)
     {
-        return Err(
-            Problem::usage(format!("commit {head:.12} is not pushed: {}", printable(&reason)))
-                .with_hint(PUSH_FIRST),
-        );
+        let unpushed = format!("commit {head:.12} is not pushed: {}", printable(&reason));
+        if access == Access::Read {
+            return Ok(unusable(&format!("{unpushed}; push it first")));
+        }
+        return Err(Problem::usage(unpushed).with_hint(PUSH_FIRST));
     }
     Ok(unusable(&reason))
 }
@@ -484,7 +485,7 @@ impl<'a> Candidates<'a> {
 
     /// Refuses to deploy from a repository that may be a fork.
     fn check_deployable(&self) -> Result<(), Problem> {
-        const ELSEWHERE: &str = "run the command on a configured machine, or use --server";
+        const ELSEWHERE: &str = "run the command on a configured machine, or use --server or --url GIT_URL";
         const BY_URL: &str =
             "sync once with --url GIT_URL, which records your team's repository for all clones";
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
@@ -142,6 +143,16 @@ impl GenerationRecord {
     pub(crate) fn accept_restore(&self) {
         if self.was_synced() {
             self.note_generation(1, GenerationOrigin::Synced);
+        }
+    }
+
+    /// Forgets the generations if the last one was seen before the cluster was built, by the server's clock.
+    pub(crate) fn notice_rebuild(&self, built: SystemTime) {
+        if fs::metadata(&self.file)
+            .and_then(|file| file.modified())
+            .is_ok_and(|seen| seen < built)
+        {
+            self.accept_restore();
         }
     }
 

@@ -146,6 +146,12 @@ impl Service for ClusterService {
         }
     }
 
+    fn notice_rebuild(&self, built: Timestamp) {
+        if let Some(memory) = self.memory() {
+            memory.notice_rebuild(built.into());
+        }
+    }
+
     fn last_generation(&self) -> u64 {
         self.memory().map_or(0, GenerationRecord::last_generation)
     }

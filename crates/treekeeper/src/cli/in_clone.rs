@@ -169,10 +169,10 @@ pub fn locally_with_revision(
     })
 }
 
-/// Returns the options of a rollback with the recorded settings that the configuration lacks.
+/// Returns the options of a rollback, or of a command with `--url`, with the recorded settings that they lack.
 fn as_recorded(global: &Global, clusters: Clusters<'_>, purpose: Purpose) -> Global {
     let mut completed = global.clone();
-    if purpose.is_rollback()
+    if (purpose.is_rollback() || (global.url.is_some() && global.path.is_empty()))
         && matches!(clusters, Clusters::Selected)
         && let Ok(settings) = global.settings()
         && settings.has_repository()

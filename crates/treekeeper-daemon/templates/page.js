@@ -41,10 +41,11 @@
     }
   }
 
+  const COMMAND_FIELDS = ".order :is(select, #path, #host)";
   let requested = null;
   async function updateCommand({ target }) {
     const command = document.getElementById("command");
-    if (!command || !target.matches(".order :is(select, #path, #host)")) return;
+    if (!command || !target.matches(COMMAND_FIELDS)) return;
     command.textContent = "";
     const address = `${target.form.action}?${new URLSearchParams(new FormData(target.form))}`;
     requested = address;
@@ -56,5 +57,11 @@
   document.addEventListener("DOMContentLoaded", decorate);
   document.addEventListener("renewed", decorate);
   document.addEventListener("change", updateCommand);
+  // After Back, the browser restores the fields of a form without an event, and only after this one.
+  addEventListener("pageshow", () => setTimeout(() => {
+    const isEdited = (field) => (field.options ? !field.selectedOptions[0].defaultSelected : field.value !== field.defaultValue);
+    const target = [...document.querySelectorAll(COMMAND_FIELDS)].find(isEdited);
+    if (target) updateCommand({ target });
+  }));
   setInterval(showAges, AGES_MS);
 })();

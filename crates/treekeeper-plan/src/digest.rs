@@ -4,8 +4,10 @@
 //! properties. It covers neither the data versions that the plan was made against nor the order of the changes. Values
 //! that look secret are masked, so that a digest can't be used to guess passwords.
 
+use std::collections::BTreeMap;
+
 use sha2::{Digest, Sha256};
-use treekeeper_model::{LiveTree, ZnodePath, decode, hex};
+use treekeeper_model::{LiveTree, Properties, ZnodePath, decode, hex};
 use treekeeper_secrets::MASK;
 
 use super::json::{string, text, write_value};
@@ -40,12 +42,19 @@ fn hashed<'a>(plan: &Plan, lines: impl Iterator<Item = Line<'a>>, secrets: Secre
     for (action, path, data) in lines {
         let data = if plan.secret.has(path) { None } else { data };
         let secrets = plan.secrets_at(path, data.as_slice(), secrets);
-        hasher.update(spelled(action, path, data, secrets).as_bytes());
+        hasher.update(spelled(action, path, data, &Properties::default(), secrets).as_bytes());
     }
     hex(&hasher.finalize())
 }
 
-fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets<'_>) -> String {
+/// Returns the line of one znode, without the properties that `unchanged` has too.
+pub(super) fn spelled(
+    action: &str,
+    path: &ZnodePath,
+    data: Option<&[u8]>,
+    unchanged: &Properties,
+    secrets: Secrets<'_>,
+) -> String {
     let mut out = format!("{{\"action\":\"{action}\",\"path\":");
     // Writing to a string never fails.
     let _ = string(&mut out, path.as_str());
@@ -53,7 +62,11 @@ fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets
         out.push_str(",\"properties\":{");
         let properties = decode(data).into_properties();
         let secrets = secrets.among(&[properties.entries()]);
-        for (place, (key, value)) in properties.iter().enumerate() {
+        let unchanged = BTreeMap::from_iter(unchanged.iter().map(|(key, value)| (key, value)));
+        let shown = properties
+            .iter()
+            .filter(|(key, value)| unchanged.get(key) != Some(&value));
+        for (place, (key, value)) in shown.enumerate() {
             out.push_str(if place > 0 { "," } else { "" });
             let _ = text(&mut out, key);
             out.push(':');

@@ -17,6 +17,7 @@ mod diff;
 mod digest;
 pub mod display;
 mod drift;
+mod fingerprint;
 pub mod json;
 mod leave;
 mod line_diff;
@@ -39,7 +40,6 @@ mod spelling;
 mod tests;
 pub mod text_view;
 mod unnamed;
-mod versions;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};

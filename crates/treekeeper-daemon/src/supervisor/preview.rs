@@ -1,25 +1,25 @@
-//! The dry run of an action in each cluster, and the state that binds a later request to it.
+//! The dry run of an action in each cluster.
+
+mod binding;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use sha2::{Digest, Sha256};
+use sha2::Digest;
 use tokio::time::timeout;
 use treekeeper_app::promotion::grant::ruling;
 use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};
-use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
-use treekeeper_model::{Phrase, Problem, Revision, hex, phrase};
+use treekeeper_model::{Phrase, Problem, Revision, ZnodePath, phrase};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts, LedgerChange};
 use treekeeper_reconciler::{Drift, Syncing};
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_status::{ClusterStatus, Condition, Kind};
 use treekeeper_sync::action::{
-    Action, ActionKind, ActionRequest, CommitBody, Deployer, DrainBody, HostBody, Overrides, PauseBody,
-    ResumeBody, Reviewed, RollbackBody,
+    Action, ActionKind, CommitBody, Deployer, DrainBody, HostBody, Overrides, PauseBody, ResumeBody, Reviewed,
 };
-use treekeeper_sync::gate::{Absence, Blocker};
+use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::remedies::SyncCommand;
 
@@ -38,6 +38,8 @@ pub(crate) struct Proposal<'a> {
     /// The resolved request of an action on a commit in a fleet with stages.
     pub(crate) on_commit: Option<&'a CommitRequest>,
     pub(crate) facts: &'a Facts,
+    /// The znodes that the operator has chosen to overwrite, whatever they hold.
+    pub(crate) unbound: &'a [ZnodePath],
     pub(crate) clusters: Vec<Arc<Cluster>>,
     /// Whether the action is for a stage or for all clusters, even if that is only one.
     pub(crate) is_of_several: bool,
@@ -62,8 +64,10 @@ pub(crate) struct Preview {
     pub(crate) command: Option<SyncCommand>,
     /// The host or the path of the action, which a user can edit after the preview.
     subject: Option<String>,
-    /// `None` if the cluster cannot be read.
-    reviewed: Option<Reviewed>,
+    /// The deployed commit and the holds; `None` if the cluster cannot be read.
+    holds: Option<Reviewed>,
+    /// The fingerprint of the plan, if the action itself writes it.
+    changes: String,
 }
 
 /// The meaning of a preview's plan.
@@ -149,7 +153,8 @@ impl Preview {
                 }
                 _ => None,
             },
-            reviewed: None,
+            holds: None,
+            changes: String::new(),
         };
         // Only a resume of several clusters also lifts the stop that the others store for an unreachable one.
         if action.kind() == ActionKind::Resume && proposal.is_of_several {
@@ -202,10 +207,11 @@ impl Preview {
                 .warnings
                 .push("this commit has failed, or was rolled back or rejected".into());
         }
-        preview.reviewed = status.reading().map(|reading| match preview.plan() {
-            Some(plan) => plan.reviewed(reading.cluster()),
-            None => Reviewed::of(reading.cluster(), String::new()),
-        });
+        preview.holds = status.reading().map(|reading| Reviewed::of(reading.cluster()));
+        preview.changes = preview
+            .written_plan()
+            .map(|plan| plan.fingerprint(proposal.unbound))
+            .unwrap_or_default();
         preview
     }
 
@@ -370,29 +376,14 @@ impl Preview {
         self.answer.as_deref().map(plan_of)
     }
 
+    /// Returns the plan, if the action itself would write it.
+    fn written_plan(&self) -> Option<&MaskedPlan> {
+        self.plan().filter(|_| self.effect == Effect::Applied)
+    }
+
     /// Returns the commit of the plan.
     pub(crate) fn commit(&self) -> Option<Revision> {
         self.plan()?.attempt().commit
-    }
-
-    /// Returns the name and the value of the field that binds a submission to this preview. The hosts' reports change
-    /// all the time, and so are not part of it.
-    pub(crate) fn binding(&self) -> (String, String) {
-        let lasting = self.blockers.iter().filter(|blocker| !blocker.is_of_hosts());
-        let codes = Vec::from_iter(lasting.map(Blocker::code));
-        let shown = serde_json::json!([
-            self.subject,
-            self.reviewed,
-            self.commit(),
-            self.lifted,
-            self.waits,
-            codes,
-            self.command.is_some()
-        ]);
-        (
-            format!("shown.{}", self.cluster.name),
-            hex(&Sha256::digest(shown.to_string())),
-        )
     }
 
     /// Returns whether two clusters can share one preview.
@@ -407,39 +398,7 @@ impl Preview {
 
     /// Returns whether the cluster was read.
     pub(crate) fn is_read(&self) -> bool {
-        self.reviewed.is_some()
-    }
-
-    /// Returns the request that runs exactly this preview.
-    ///
-    /// # Errors
-    /// The cluster cannot be read, or the action would be refused.
-    pub(crate) fn bound(&self, request: &ActionRequest) -> Result<ActionRequest, Problem> {
-        let mut action = request.action.clone();
-        match (&mut action, self.command.clone()) {
-            (Action::Sync(sync), Some(command)) => {
-                sync.commit = Some(command.commit);
-                sync.overrides = command.overrides;
-            }
-            (Action::Rollback(rollback), Some(command)) => {
-                *rollback = RollbackBody::new(command.commit.to_string(), command.overrides);
-                rollback.commit = Some(command.commit);
-            }
-            (Action::Heal(heal), Some(command)) => heal.commit = Some(command.commit),
-            // A stop that is stored for the cluster can be lifted without it.
-            (Action::Resume(_), _) if !self.lifted.is_empty() => {}
-            (action, _) if self.is_read() && !action.takes_lock() => {}
-            _ => {
-                let reasons = self.plan().map(|plan| plan.attempt().reasons).unwrap_or_default();
-                let refusal = Problem::refused(reasons.first().map_or("there is no plan", |reason| reason));
-                return Err(self.problem.clone().unwrap_or(refusal));
-            }
-        }
-        Ok(ActionRequest {
-            action,
-            reviewed: Some(self.reviewed.clone().unwrap_or_default()),
-            ..request.clone()
-        })
+        self.holds.is_some()
     }
 }
 

@@ -3,7 +3,6 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
-use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Failure, ZnodePath};
 use treekeeper_plan::display::{Colour, change_lines, rest_lines, summary};
 use treekeeper_plan::json::{PlanAnnotations, write_plan_with};
@@ -12,7 +11,7 @@ use treekeeper_promotion::HiddenNames;
 use treekeeper_secrets::{HashKey, SecretNames};
 use treekeeper_status::outcome::reasons;
 use treekeeper_status::{Attempt, next};
-use treekeeper_sync::action::{Reviewed, Step};
+use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
@@ -223,9 +222,14 @@ impl MaskedPlan {
         }
     }
 
-    /// Returns the state that an action must find in order to apply this plan.
-    pub fn reviewed(&self, cluster: &ClusterReading) -> Reviewed {
-        Reviewed::of(cluster, self.plan.versions_digest())
+    /// See [`Plan::fingerprint`].
+    pub fn fingerprint(&self, unbound: &[ZnodePath]) -> String {
+        self.plan.fingerprint(unbound, &self.receipt.secrets)
+    }
+
+    /// See [`Plan::departures`].
+    pub fn departures(&self, fingerprint: &str) -> Option<Vec<ZnodePath>> {
+        self.plan.departures(fingerprint, &self.receipt.secrets)
     }
 
     /// Returns the summary line; `None` if no plan was made.

@@ -10,12 +10,11 @@ use treekeeper_sync::gate::Blocker;
 
 use super::progress::{CommitProgress, CommitState, StageProgress};
 
-/// The conditions under which no promotion deploys anything.
-const HOLDS: [Kind; 11] = [
+/// The conditions under which no promotion is offered. A hotfix follows a rollback, so its form names the pin instead.
+const HOLDS: [Kind; 10] = [
     Kind::Unreachable,
     Kind::Stopped,
     Kind::StopDue,
-    Kind::Pinned,
     Kind::HostsPaused,
     Kind::SyncsPaused,
     Kind::FailedOnHosts,
@@ -163,7 +162,7 @@ impl<'a> StageActions<'a> {
                     && poll
                         .blockers
                         .iter()
-                        .all(|blocker| matches!(blocker, Blocker::Withheld(_)))
+                        .all(|blocker| matches!(blocker, Blocker::Withheld(_) | Blocker::Pinned { .. }))
             }
             None => member
                 .current()

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, Pin};
 use treekeeper_model::{ClusterVersion, Revision};
+use treekeeper_plan::Plan;
+use treekeeper_secrets::SecretNames;
 
 /// The deployed commit, the holds and the changes that an operator was shown for one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,19 +13,30 @@ pub struct Reviewed {
     /// The data version of `/hosts` while it has a stop or a pause, which tells one from the next.
     hosts_hold: Option<i32>,
     pin: Option<Pin>,
-    /// The digest of the changed znodes with their versions; empty if the preview had no plan.
+    /// The fingerprint of the plan; empty for an action that writes no tree.
     changes: String,
 }
 
 impl Reviewed {
-    /// Returns the state of a cluster with the digest of its changes.
-    pub fn of(cluster: &ClusterReading, changes: String) -> Reviewed {
+    /// Returns the state of a cluster, without a plan.
+    pub fn of(cluster: &ClusterReading) -> Reviewed {
         Reviewed {
             deployed: cluster.deployed(),
             hosts_hold: hosts_hold(cluster),
             pin: cluster.pin().cloned(),
-            changes,
+            changes: String::new(),
         }
+    }
+
+    /// Adds the fingerprint of a plan.
+    pub fn with_changes(self, changes: String) -> Reviewed {
+        Reviewed { changes, ..self }
+    }
+
+    /// Returns whether a cluster and its plan are as they were shown.
+    pub(crate) fn shows(&self, cluster: &ClusterReading, plan: &Plan, names: &SecretNames) -> bool {
+        *self == Reviewed::of(cluster).with_changes(self.changes.clone())
+            && plan.departures(&self.changes, names) == Some(Vec::new())
     }
 
     /// Returns whether a cluster has the stop or the pause of the hosts that was shown, or still has none.

@@ -7,7 +7,6 @@ use treekeeper_model::{LiveTree, printable};
 use treekeeper_plan::Plan;
 use treekeeper_plan::saved::{Remaining, SavedPlan};
 
-use crate::action::Reviewed;
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -26,7 +25,7 @@ pub(crate) fn check_reviewed(
     };
     // A tree is never left between two commits.
     let is_begun = progress.batches.is_some() || reading.marker_stands();
-    let is_shown = |plan: &&Plan| Reviewed::of(&reading.cluster, plan.versions_digest()) == *reviewed;
+    let is_shown = |plan: &&Plan| reviewed.shows(&reading.cluster, plan, &reading.operation.context.secrets);
     if is_begun || !reading.operation.takes_lock() || plans.iter().any(is_shown) {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_commit_id, commit_named, idle_promotion, ruling, stage_named,
 };
 use treekeeper_config::duration::until;
-use treekeeper_model::{NAMED_MAX, Problem, listed};
+use treekeeper_model::{NAMED_MAX, Problem, ZnodePath, listed};
 use treekeeper_promotion::{CommitRequest, Facts};
 use treekeeper_sync::action::{Action, ActionRequest, Role};
 
@@ -133,6 +133,14 @@ impl Draft {
     /// Returns a field without surrounding blanks; empty if it is absent.
     pub(super) fn field(&self, name: &str) -> &str {
         field(&self.fields, name).unwrap_or_default().trim()
+    }
+
+    /// Returns the znodes that the operator has chosen to overwrite, whatever they hold.
+    pub(super) fn unbound(&self) -> Vec<ZnodePath> {
+        let chosen = self.fields.iter().filter(|(name, _)| name == "unbound");
+        chosen
+            .filter_map(|(_, path)| ZnodePath::parse(path).ok())
+            .collect()
     }
 
     /// Returns the commit of a rollback as the operator has named it.
@@ -278,8 +286,15 @@ impl Draft {
             .parse(body, self.author())
             .map_err(Problem::usage)?;
         treekeeper_app::service::check_action(&request.action)?;
-        if self.clusters().iter().any(|it| it.handle.are_hosts_paused()) {
-            request.action.limit_to_pause(self.caller.role());
+        // A form that shows only pauses must not lift a stop, and neither must its command.
+        let paused = Vec::from_iter(self.clusters().iter().map(|it| it.handle.are_hosts_paused()));
+        if paused.contains(&true) {
+            let may_have_stop = paused.contains(&false);
+            request.action.limit_to_pause(if may_have_stop {
+                self.caller.role()
+            } else {
+                Role::Operator
+            });
         }
         Ok(request)
     }
@@ -293,6 +308,7 @@ impl Draft {
             action,
             on_commit: self.on_commit.as_ref(),
             facts: &self.facts,
+            unbound: &self.unbound(),
             clusters: self.clusters(),
             is_of_several: self.scope != Scope::Cluster,
         };

@@ -1,6 +1,7 @@
 //! The page of a form (`form.html`): the previews, with equal ones shared, and then the fields, the warnings and the
 //! button, which are in view together.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
@@ -11,7 +12,7 @@ use axum::response::Response;
 use sha2::{Digest, Sha256};
 use treekeeper_app::promotion::grant::{reindex_note, warnings};
 use treekeeper_app::service::{Answer, new_action_id};
-use treekeeper_model::{CommandLine, Phrase, Problem, Revision, hex, phrase, shell_word};
+use treekeeper_model::{CommandLine, Phrase, Problem, Revision, ZnodePath, hex, phrase, shell_word};
 use treekeeper_sync::action::{Action, ActionKind, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
 
@@ -58,6 +59,8 @@ struct FormPage<'a> {
     reindex_note: Option<String>,
     /// The effects of the overrides, which the user must confirm.
     consequences: Vec<&'static str>,
+    /// The znodes that have changed since the last preview, which the user may choose to overwrite.
+    busy: BTreeSet<ZnodePath>,
     /// Whether any cluster would accept the action.
     is_possible: bool,
     command: String,
@@ -156,6 +159,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
             .as_ref()
             .and_then(|request| reindex_note(request, &draft.facts)),
         consequences: consequences(previews),
+        busy: busy(draft, previews),
         is_possible: !bound.is_empty() || !action.is_some_and(Action::takes_lock),
         command: request
             .as_ref()
@@ -273,6 +277,14 @@ fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
     let filled = fields.into_iter().filter(|(_, value)| !value.is_empty());
     let named = filled.map(|(name, value)| (name.to_owned(), value));
     named.chain(previews.iter().map(Preview::binding)).collect()
+}
+
+/// Returns the znodes that have changed since the submitted preview, or that the operator has chosen to overwrite.
+pub(super) fn busy(draft: &Draft, previews: &[Preview]) -> BTreeSet<ZnodePath> {
+    let departed = previews
+        .iter()
+        .filter_map(|it| it.departures(draft.field(&it.binding().0)));
+    departed.flatten().chain(draft.unbound()).collect()
 }
 
 /// Returns the warnings of the plans, the clusters and the stages; the last ones are next to the button.

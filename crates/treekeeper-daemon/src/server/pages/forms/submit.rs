@@ -14,12 +14,13 @@ use treekeeper_app::service::new_action_id;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::ActionState;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
 use super::draft::{Draft, Scope};
 use super::outcome;
-use super::page::render;
+use super::page::{busy, render};
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
@@ -100,6 +101,22 @@ async fn submit_once(draft: &Draft) -> Response {
         }
         tokio::time::sleep(LOOK_INTERVAL_MAX.min(LOOK_INTERVAL_MIN * look)).await;
     }
+    // A value that keeps changing can also do so between this check and the cluster's own.
+    let ended = outcome::entries(&clusters, &id).await;
+    if !is_repeated
+        && !ended.is_empty()
+        && ended.iter().all(|(_, entry)| entry.state == ActionState::Refused)
+        && let Ok(request) = draft.request()
+        && request.action.takes_lock()
+    {
+        let previews = draft.previews(&request.action).await;
+        if !busy(draft, &previews).is_empty()
+            && let Err(problem) = check(draft, &request, &previews)
+        {
+            return render(draft, &previews, Some(&problem)).await;
+        }
+    }
+
     // The next page must not show the state from before the action.
     let mut refreshes = Vec::new();
     for cluster in &clusters {
@@ -125,18 +142,21 @@ fn check(draft: &Draft, request: &ActionRequest, previews: &[Preview]) -> Result
     draft.check_stages(&request.action)?;
 
     // A cluster that has become unreachable is left out, and must not keep the action from the others.
-    let has_changed = |preview: &Preview| {
-        let (name, shown) = preview.binding();
-        (preview.is_read() || !preview.lifted.is_empty()) && draft.field(&name) != shown
-    };
-    if previews.iter().any(has_changed) {
-        let had_preview = previews.iter().any(|it| !draft.field(&it.binding().0).is_empty());
-        return Err(Problem::refused(if had_preview {
-            "the preview has changed, so nothing was done; review it, and submit the form again"
-        } else {
-            "nothing was done yet; review the preview, and submit the form again"
-        }));
+    let shown = |preview: &Preview| draft.field(&preview.binding().0);
+    let mut reachable = previews.iter().filter(|it| it.is_read() || !it.lifted.is_empty());
+    if let Some(difference) = reachable.find_map(|it| it.difference(shown(it), &draft.unbound())) {
+        return Err(Problem::refused(
+            if previews.iter().all(|it| shown(it).is_empty()) {
+                "nothing was done yet; review the preview, and submit the form again".to_owned()
+            } else {
+                format!(
+                    "the preview has changed, so nothing was done: {difference}; review it, and \
+                 submit the form again"
+                )
+            },
+        ));
     }
+
     let confirmed = Vec::from_iter(draft.field("confirmed").split('|'));
     if !consequences(previews).iter().all(|it| confirmed.contains(it)) {
         return Err(Problem::refused(

@@ -40,7 +40,7 @@ pub use convergence::{ConvergenceState, HostConvergence};
 pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
-pub use question::{Asked, CommitFacts, Question, refusals};
+pub use question::{Asked, Question, refusals};
 pub use restore::SeenGenerations;
 pub(crate) use undone::differing;
 pub use undone::{ADDITION_NEEDS_RETRY, ChangeOrigin, Recurrence, UndoneChange, changed_znodes, entries_of};
@@ -68,6 +68,20 @@ pub struct Target {
     pub meaning: Meaning,
     /// How it relates to the deployed commit; `None` if there is nothing to compare.
     pub relation: Option<(Relation, Revision)>,
+}
+
+/// The facts about the commit to deploy.
+#[derive(Clone, Debug)]
+pub struct CommitFacts {
+    pub target: Target,
+    pub hosts: HostRules,
+    /// The failed changes that it brings back.
+    pub recurrences: Vec<Recurrence>,
+    /// The digest of its tree, if any tree has failed.
+    pub digest: Option<String>,
+    pub is_heal: bool,
+    /// Whether the hosts' version stays, so that no host is waited for.
+    pub keeps_version: bool,
 }
 
 /// Returns a blocker if ALL STOP holds: the version is None, and it is not the same stop that `--force` has seen.
@@ -173,7 +187,7 @@ fn blockers(
 /// Returns whether the recorded root commit is that of the target's repository.
 ///
 /// A merge of an unrelated history brings another root, and the deployed commit stays in the history.
-fn is_of(recorded: &Revision, target: &Target) -> bool {
+pub(crate) fn is_of(recorded: &Revision, target: &Target) -> bool {
     let relation = target.relation.as_ref().map(|(relation, _)| relation);
     let is_in_history = matches!(
         relation,

@@ -6,7 +6,7 @@ use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault, Relation};
 use treekeeper_promotion::{Branch, Ledger, OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_sync::action::Force;
-use treekeeper_sync::gate::Target;
+use treekeeper_sync::gate::{CommitFacts, Target};
 
 use super::*;
 
@@ -253,11 +253,22 @@ fn is_blocked(request: &SyncRequest, clearance: &Clearance) -> bool {
         meaning: Meaning::new("", Overlay::Merge),
         relation: Some((relation, commit('1'))),
     };
-    clearance.gates.unguarded.is_some()
+    !clearance.gates.unguarded.is_empty()
         || clearance.gates.stored_stop.is_some()
         || clearance
             .gates
-            .refusal(&cluster, &target, request.intent, &[], || None)
+            .refusal(
+                &cluster,
+                &CommitFacts {
+                    target: target.clone(),
+                    hosts: Default::default(),
+                    recurrences: Vec::new(),
+                    digest: None,
+                    is_heal: false,
+                    keeps_version: false,
+                },
+                request.intent,
+            )
             .is_some()
 }
 

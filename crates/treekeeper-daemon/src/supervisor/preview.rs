@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use sha2::Digest;
 use tokio::time::timeout;
 use treekeeper_app::promotion::grant::ruling;
 use treekeeper_app::service::{Answer, Preview as Planned, Query, SyncPreview};

@@ -1,11 +1,14 @@
 //! The gates in situations that are hard to arrange with a server and a repository.
 
+mod table;
+
 use std::sync::Arc;
 
 use treekeeper_model::cluster::HostsNode;
 use treekeeper_model::pauses::{Hold, Pause, Pauses};
 use treekeeper_model::{DesiredNode, DesiredTree, Overlay, RootScope, Tree, ZnodePath};
 
+use super::admission::replaced_before_heal;
 use super::*;
 
 fn commit(digit: char) -> Revision {

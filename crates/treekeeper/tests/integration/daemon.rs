@@ -292,7 +292,7 @@ fn standby_forwards_actions_to_the_leader() {
     waiting::wait("the sync", || fixture.version() == second);
     let back = Action::Rollback(RollbackBody {
         target: "1".to_owned(),
-        force: false,
+        force: Default::default(),
         ..RollbackBody::default()
     });
     standby.order(back).unwrap();
@@ -487,7 +487,7 @@ fn action_runs_only_once_across_a_leader_crash() {
     let back = || {
         Action::Rollback(RollbackBody {
             target: "1".to_owned(),
-            force: false,
+            force: Default::default(),
             ..RollbackBody::default()
         })
     };

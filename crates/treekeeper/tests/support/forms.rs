@@ -26,7 +26,7 @@ impl User {
         serde_json::from_str(&self.page(path)).unwrap()
     }
 
-    /// Submits the form of an action with its required boxes ticked, and returns the whole response. The `typed` fields
+    /// Submits the form of an action with its boxes ticked, and returns the whole response. The `typed` fields
     /// replace the form's.
     pub fn post(&self, page: &str, typed: &str) -> String {
         let form = page.split_once("<section class=\"order").expect(page).1;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use insta::assert_snapshot;
 
 use super::driver::{Browser, Setup, wait};
-use super::site::Site;
+use super::site::{Site, TREE};
 
 /// Sends a form, and waits for what became of the order.
 fn send(browser: &Browser, answer: &str) {
@@ -162,4 +162,53 @@ fn invalid_rollback_target_shows_an_error_and_keeps_the_stop_link() {
     for page in [beyond, unknown] {
         assert!(page.contains("href=\"/orders/stop\""), "{page}");
     }
+}
+
+/// Rewrites `beat` of the managed `/shop`, as an application would.
+fn beat(site: &Site, beat: u32) {
+    let mut shop = site.session.json("/shop");
+    shop["beat"] = beat.into();
+    site.session.set("/shop", shop.to_string().as_bytes());
+}
+
+#[test]
+fn znode_that_keeps_changing_blocks_no_form() {
+    let mut site = Site::new(&["--drift", "report", "--sync", "manual"]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "admin");
+    browser.open(&site.url("/orders/sync"));
+    send(&browser, "sync of");
+    wait("the sync", || site.session.exists("/shop"));
+
+    // The end of a hold writes no znode.
+    site.treekeeper.run(&["stop"]).expect(0);
+    beat(&site, 1);
+    browser.open(&site.url("/orders/resume"));
+    beat(&site, 2);
+    send(&browser, "Resumed");
+
+    // A heal replaces the value, so it needs the operator's consent.
+    browser.open(&site.url("/orders/heal"));
+    beat(&site, 3);
+    send(&browser, "another client has changed /shop");
+    browser.click("input[name='unbound']");
+    beat(&site, 4);
+    send(&browser, "Healed to");
+    assert!(!site.session.text("/shop").contains("beat"));
+
+    // A sync keeps the value, and is bound to its commit.
+    let push = |workers: u32| {
+        site.repository.commit(&[(
+            "shop.zk",
+            &TREE.replace("workers = 2", &format!("workers = {workers}")),
+        )])
+    };
+    push(7);
+    browser.open(&site.url("/orders/sync"));
+    let last = push(8);
+    beat(&site, 5);
+    send(&browser, "another commit has replaced the one that you reviewed");
+    beat(&site, 6);
+    send(&browser, &format!("sync of {last:.12}: Synced to"));
+    assert_eq!(site.session.json("/shop")["beat"], 6);
 }

@@ -62,3 +62,46 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     see(&format!("Approved {fix:.12} for stage prod"));
     assert_eq!(browser.complaints(), [""; 0]);
 }
+
+#[test]
+fn pinned_stage_offers_a_promotion_and_a_form_keeps_its_command_after_back() {
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+    fixture.configure_clusters("");
+    for workers in [1, 2] {
+        fixture.push(workers);
+        for name in fixture.clusters.keys() {
+            fixture.run(&format!("sync --cluster {name}")).expect(0);
+        }
+    }
+    fixture.configure_clusters("[[stage]]\nname = 'dev'\nsoak = '1h'\n[[stage]]\nname = 'prod'\n");
+    fixture.run("rollback 1 --cluster prod-1").expect(0);
+    let hotfix = fixture.push(3);
+
+    let token = fixture.token("ada --role admin");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let browser = Browser::start(Setup::default());
+    browser.open(&format!("http://{address}/"));
+    browser.fill("#token", &token);
+    browser.press("Sign in");
+
+    let promotion = format!("a[href='/fleet/promote?stage=prod&commit={hotfix}']");
+    wait("the promotion", || browser.has(&promotion));
+    browser.click(&promotion);
+    wait("the pin", || {
+        browser
+            .text()
+            .contains("nothing is deployed yet, because the cluster is pinned")
+    });
+
+    browser.open(&format!("http://{address}/fleet/stop"));
+    browser.click("#stage option[value='dev']");
+    browser.fill("#reason", "fire");
+    browser.click("main form button");
+    wait("the stop", || {
+        fixture.version_of("dev-1").is_null() && !browser.has("#stage")
+    });
+    browser.run("history.back()");
+    wait("the command", || {
+        browser.texts("#command").concat().contains("--stage dev")
+    });
+}

@@ -109,10 +109,10 @@ fn clone_of_a_fork_cannot_deploy() {
         "cd bob; git remote remove upstream; edit 9; git push -q; tk sync; git remote remove origin; tk sync";
     assert_snapshot!(team.run(script), @"
     error[TK1110]: this clone cannot deploy: the cluster is deployed from ~/team.git, which is not a remote of this clone
-    hint: add that repository with `git remote add`; otherwise run the command on a configured machine, or use --server
+    hint: add that repository with `git remote add`; otherwise run the command on a configured machine, or use --server or --url GIT_URL
     [64]
     error[TK1110]: this clone cannot deploy: the cluster is deployed from ~/team.git, which is not a remote of this clone
-    hint: add that repository with `git remote add`; otherwise run the command on a configured machine, or use --server
+    hint: add that repository with `git remote add`; otherwise run the command on a configured machine, or use --server or --url GIT_URL
     [64]
     ");
     assert_eq!(team.workers(), "8");
@@ -156,7 +156,7 @@ fn clone_deploys_only_pushed_commits() {
     note: changes that are uncommitted, or not pushed to main, are not in the plan; `treekeeper plan --worktree` includes them
     [0]
     error: commit ID is not pushed to upstream
-    hint: push it first: a clone deploys only pushed commits
+    hint: push it first: without --url, a clone uses only pushed commits
     [64]
     ");
     for command in [
@@ -283,7 +283,7 @@ fn rollback_without_the_git_host_takes_only_known_commits() {
     team.run("mv team.git down.git; cd ann; git tag good HEAD~; edit 9");
     assert_snapshot!(team.run("cd ann; tk rollback main"), @"
     error: commit ID is not pushed to the cluster's repository
-    hint: push it first: a clone deploys only pushed commits
+    hint: push it first: without --url, a clone uses only pushed commits
     [64]
     ");
     assert!(team.run("cd ann; tk rollback good").ends_with("[0]"));
@@ -391,4 +391,39 @@ fn unpin_in_a_clone_warns_that_the_next_commit_has_the_failed_change() {
         unpinned.contains("reintroduces the change to /shop"),
         "{unpinned}"
     );
+}
+
+#[test]
+fn work_tree_does_not_replace_the_recorded_remote() {
+    let team = Team::with_fork();
+
+    team.run("cd bob; treekeeper sync --url .; cd ../ann; edit 9; git push -q; treekeeper sync");
+
+    assert!(team.record().contains("team.git"));
+    assert_eq!(team.workers(), "9");
+}
+
+#[test]
+fn url_defaults_to_the_recorded_layers() {
+    let team = Team::new();
+
+    team.run(
+        "cd ann; mkdir prod; printf '/shop\\n  workers = 7\\n' > prod/shop.zkx; edit 3; git push -q
+        treekeeper sync --url ~/team.git --path . --path prod
+        edit 4; git push -q; treekeeper sync --url ~/team.git --adopt",
+    );
+
+    assert_eq!(team.workers(), "7");
+}
+
+#[test]
+fn plan_before_the_first_push_says_to_push() {
+    let team = Team(Laptop::of(Fixture::new()));
+
+    let text = team.run(
+        "git init -q --bare -b main team.git; git init -q -b main ann
+        cd ann; git remote add origin ~/team.git; edit 2; tk plan",
+    );
+
+    assert!(text.contains("push it first") && text.contains("--url"), "{text}");
 }

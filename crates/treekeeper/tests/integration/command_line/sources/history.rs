@@ -68,7 +68,7 @@ fn sync_fails_for_a_missing_branch_or_revision() {
     assert_snapshot!(fixture.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a valid branch name, tag name or commit id"#);
     assert_snapshot!(fixture.refusal(&["sync", "--revision", "v1.0"], 1), @"
     error[TK1205]: v1.0 is not a branch, tag or commit of the repository
-    hint: list the branches and tags: `git ls-remote URL`
+    hint: if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags
     ");
 }
 
@@ -232,14 +232,14 @@ fn syncing_from_a_different_repository_requires_adopt() {
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>; this repository has <other short>)
     hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
-    hint: or deploy <other short>, which takes over the cluster: `treekeeper sync --revision <other short> --adopt --url OTHER`
+    hint: or deploy <other short> with `--adopt`, which takes over the cluster
     ");
-    assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @r"
+    assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>; this repository has <other short>)
     hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share one repository
-    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure, undoes the deployed commits that are not in the target commit's history and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
+    hint: or deploy <other short> with `--force --allow-rewind --adopt`, which overrides ALL STOP, unconverged hosts, misread files and the commit's earlier failure, undoes the deployed commits that are not in the target commit's history and takes over the cluster
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"
     INFO VCS Version: <other>
@@ -252,28 +252,6 @@ fn syncing_from_a_different_repository_requires_adopt() {
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(fixture.session().text("/a"), r#"{"n":5}"#);
-}
-
-#[test]
-fn changing_the_lock_style_requires_adopt() {
-    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
-    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(fixture.refusal(&["sync", "--lock", "kazoo"], 3), @"
-    INFO VCS Version: <second>
-    INFO ZK Version: <first>
-    refused[TK1005]: earlier syncs of this tree used the zktools lock, but this sync would use the kazoo lock
-    hint: use the repository and the settings of the earlier syncs
-    hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt --lock kazoo`
-    ");
-    assert_snapshot!(fixture.said(&["sync", "--lock", "kazoo", "--adopt"]), @r#"
-    INFO VCS Version: <second>
-    INFO ZK Version: <first>
-    INFO Version mismatch detected, resyncing
-    INFO Importing a.zk
-    ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
-    "#);
-    assert!(fixture.session().exists("/hosts-lock"));
 }
 
 #[test]

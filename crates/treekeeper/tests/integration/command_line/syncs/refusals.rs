@@ -86,19 +86,19 @@ fn all_stop_blocks_sync_unless_forced() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which overwrites all drift (with a backup), undoes the deployed commits that are not in the target commit's history, takes over the cluster and lifts ALL STOP: `treekeeper sync --revision <next short> --force --repair --allow-rewind --adopt`
+    hint: or deploy <next short> with `--force=stop --repair --allow-rewind --adopt`, which overwrites all drift (with a backup), undoes the deployed commits that are not in the target commit's history, takes over the cluster and lifts ALL STOP
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -108,7 +108,7 @@ fn all_stop_blocks_sync_unless_forced() {
     A sync would be blocked now:
       - [TK1001] the cluster is stopped since TIME (by a host or a manual edit)
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--force"]), @r#"
     CRITICAL ALL STOP, cluster version is None
@@ -143,7 +143,7 @@ fn refusal_shows_the_stop_reason() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     ");
 }
 
@@ -225,7 +225,7 @@ fn all_lagging_hosts_are_reported_in_order() {
     refused[TK1002]: 3 hosts have not converged
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force=hosts`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 4), @"
     INFO VCS Version: <next>
@@ -236,7 +236,7 @@ fn all_lagging_hosts_are_reported_in_order() {
     refused[TK1002]: 3 hosts have not converged
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force=hosts`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -249,7 +249,7 @@ fn all_lagging_hosts_are_reported_in_order() {
       - [TK1002] host zeta has not converged (old -> <first>)
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if its children are hosts, start their agents
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force=hosts`
     "#);
     fixture.treekeeper.run(&["sync", "--force"]).expect(0);
 }
@@ -290,25 +290,6 @@ fn manually_created_lock_candidate_blocks_the_sync() {
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/by-hand--0000000000 (created manually, never expires, data "jim was here")
     hint: `treekeeper lock show` shows the queue; if the lock is no longer needed, run `treekeeper lock break /ZktoolsLocks/,hosts/by-hand--0000000000`
     "#);
-}
-
-#[test]
-fn multiple_blockers_are_reported_together() {
-    let fixture = waiting();
-    fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
-    let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
-    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
-    fixture.repository.point_at(first.trim());
-    assert_snapshot!(fixture.refusal(&["sync"], 4), @"
-    INFO VCS Version: <first>
-    INFO ZK Version: <next>
-    ERROR Version mismatch detected, can't resync since host lame has not converged (old -> <next>)
-    refused[TK1002]: 1 host has not converged
-    refused[TK1003]: <first short> is older than the deployed commit <next short>
-    hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: pull, or rebase onto the deployed commit
-    hint: to deliberately undo the deployed commits, sync with `--allow-rewind`
-    ");
 }
 
 #[test]
@@ -410,4 +391,22 @@ fn prune_roots_deletes_orphans_at_the_deployed_commit() {
     "#);
     fixture.said(&["sync", "--prune-roots", "--repair"]);
     assert!(!fixture.session().exists("/b"));
+}
+
+#[test]
+fn rebuilt_cluster_is_not_a_restored_one() {
+    let fixture = Fixture::new();
+    for workers in 1..=3 {
+        fixture.push(workers);
+        fixture.run("sync").expect(0);
+    }
+
+    fixture.session().delete_tree("/treekeeper");
+    fixture.session().delete("/hosts");
+    fixture.other_machine().run(&["sync"]).expect(0);
+    let next = fixture.push(4);
+
+    let said = fixture.run("sync").expect(0).stderr;
+    assert!(!said.contains("restore"), "{said}");
+    assert_eq!(fixture.version(), next);
 }

@@ -32,7 +32,6 @@ fn sync_and_apply_are_refused_without_any_recorded_safeguard() {
             "[health]\nrun = ['true']\nevery = '100ms'\nperiod = '100ms'",
             "[health]",
         ),
-        ("solr.url = 'http://127.0.0.1:1/solr'", "[solr]"),
         ("hosts.gate = 'seen'", "gate in [hosts]"),
         ("acl.mode = 'enforce'", "[acl]"),
         ("auth.acl = ['world:anyone:cdrwa']", "auth.acl"),
@@ -64,7 +63,7 @@ fn sync_and_apply_are_refused_without_any_recorded_safeguard() {
         ] {
             let said = laptop.run(command).expect(3).stderr;
             assert!(
-                said.contains("TK1026") && said.contains("ci@runner") && said.contains(name),
+                said.contains("TK1039") && said.contains("ci@runner") && said.contains(name),
                 "{said}"
             );
         }
@@ -83,9 +82,10 @@ fn check_is_skipped_once_or_the_safeguard_is_dropped() {
     let laptop = fixture.other_machine();
     fixture.commit_value("second");
     assert_snapshot!(fixture.words(&laptop.run(&["sync", "--quiet"]).expect(3).stderr), @"
-    refused[TK1026]: this configuration lacks safeguards that ci@runner recorded for the cluster: [[before_sync]] for /**
+    refused[TK1039]: this configuration lacks safeguards that ci@runner recorded for the cluster: [[before_sync]] for /**
     hint: sync on a machine that has these settings
-    hint: or deploy <second short>, which skips these safeguards once (with --adopt, for good): `treekeeper sync --revision <second short> --outside-stages`
+    hint: to drop these safeguards for good, sync with `--outside-stages --adopt`
+    hint: or deploy <second short>, which skips these safeguards once: `treekeeper sync --revision <second short> --outside-stages`
     ");
 
     laptop.run(&["sync", "--outside-stages"]).expect(0);
@@ -110,7 +110,7 @@ fn sync_with_a_further_safeguard_adds_it_without_a_new_commit() {
     let laptop = fixture.other_machine();
     laptop.configure(VETO);
 
-    let said = laptop.run(&["sync"]).expect(0).stderr;
+    let said = laptop.run(&["sync", "--quiet"]).expect(0).stderr;
     assert!(
         said.contains("now needs these safeguards: [[before_sync]]"),
         "{said}"
@@ -120,13 +120,12 @@ fn sync_with_a_further_safeguard_adds_it_without_a_new_commit() {
 }
 
 #[test]
-fn only_a_daemon_that_is_not_retired_writes_the_record() {
+fn only_a_daemon_that_is_not_retired_adds_to_the_record() {
     let mut fixture = guarded("");
     fixture.configure("on_drift = 'refuse'");
     fixture.start_daemon(&["--sync", "manual"]);
     wait("the record", || recorded(&fixture).contains("on-drift"));
     fixture.stop_daemon();
-    let of_daemon = recorded(&fixture);
 
     let laptop = fixture.other_machine();
     laptop.configure(VETO);
@@ -136,8 +135,11 @@ fn only_a_daemon_that_is_not_retired_writes_the_record() {
         .run(&["sync", "--outside-stages", "--adopt"])
         .expect(0)
         .stderr;
-    assert!(said.contains("no safeguard was dropped"), "{said}");
-    assert_eq!(recorded(&fixture), of_daemon);
+    assert!(
+        said.contains("no longer need these safeguards: on_drift"),
+        "{said}"
+    );
+    assert_eq!(recorded(&fixture), "[]");
 
     fixture.run("serve --retire").expect(0);
     laptop.run(&["sync", "--outside-stages", "--adopt"]).expect(0);
@@ -156,7 +158,12 @@ fn daemon_without_a_safeguard_neither_deploys_nor_heals_until_it_is_dropped() {
     let server = format!("--server http://{} --token-file token", fixture.address());
     let status = || fixture.run(&format!("status {server}")).stdout;
 
-    wait("the refused heal", || status().contains("Self-healing failed"));
+    wait("the refused heal", || {
+        fixture
+            .run(&format!("status --json {server}"))
+            .stdout
+            .contains("self-healing failed")
+    });
     let next = fixture.push(2);
     wait("the refused sync", || {
         status().contains("the daemon's configuration")
@@ -172,33 +179,71 @@ fn daemon_without_a_safeguard_neither_deploys_nor_heals_until_it_is_dropped() {
 }
 
 #[test]
-fn daemon_reports_a_lacking_safeguard_before_the_next_commit() {
+fn leader_without_a_safeguard_is_blocked_until_a_local_command_drops_it() {
     let mut fixture = guarded(VETO);
-    fixture.configure("");
-    let token = fixture.token("ada --role admin");
-    fixture.treekeeper.file("token", token);
-    fixture.start_daemon(&["--tokens", "tokens", "--poll", "400ms"]);
-    let server = format!("--server http://{} --token-file token", fixture.address());
-    let status = |options: &str| fixture.run(&format!("status {options} {server}")).stdout;
+    fixture.configure("[[notify]]\ncommand = ['sh', '-c', 'cat >> ~/events']\n");
+    fixture.start_daemon(&["--poll", "400ms"]);
+    let status = || {
+        fixture
+            .run(&format!("status --server http://{}", fixture.address()))
+            .stdout
+    };
 
-    let problem = "the daemon can neither deploy nor heal: this configuration lacks safeguards that \
-                   ci@runner recorded for the cluster: [[before_sync]] for /**";
-    wait("the problem", || status("--json").contains(problem));
-    assert!(status("--json --fetch").contains(problem));
+    wait("the state", || status().contains("state     blocked"));
+    assert!(status().contains("can neither deploy nor heal"));
+    wait("the event", || {
+        text_of(&fixture.treekeeper.home().join("events")).contains("\"refused\"")
+    });
+    assert!(
+        fixture
+            .run("doctor")
+            .expect(1)
+            .stdout
+            .contains("[[before_sync]] for /**")
+    );
 
-    // The refusal of a commit replaces the problem.
+    fixture.run("sync --outside-stages --adopt").expect(0);
+    let next = fixture.push(2);
+    fixture.wait_for_commit(&next);
+    wait("the state", || status().contains("state     ok"));
+}
+
+#[test]
+fn solr_is_recorded_only_for_a_tree_with_a_configset() {
+    let fixture = guarded("solr.url = 'http://127.0.0.1:1/solr'");
+    assert_eq!(recorded(&fixture), "[]");
+
+    let configured = fixture.other_machine();
+    fixture.commit_tree("/app\n/configs\n  /shop\n");
+    configured.run(&["sync"]).expect(0);
+    fixture.run("sync").expect(0);
+    assert!(recorded(&fixture).contains("solr"));
+}
+
+#[test]
+fn dropped_safeguard_takes_its_owed_steps_along_even_under_a_pin() {
+    let hook = |path: &str| {
+        format!(
+            "[[after_sync]]\npaths = ['{path}']\nrun = ['sh', '-c', 'echo {path} >> ~/ran']\nrequired = true\n"
+        )
+    };
+    let fixture = guarded(&(hook("/app") + &hook("/a*")));
     fixture.push(2);
-    wait("the refused sync", || {
-        status("--json").contains("the daemon's configuration")
-    });
-    assert!(!status("--json").contains(problem));
+    fixture.run("sync").expect(0);
+    fixture.other_machine().run(&["rollback", "1"]).expect(8);
+    std::fs::remove_file(fixture.treekeeper.home().join("ran")).unwrap();
 
-    fixture
-        .run(&format!("sync --outside-stages --adopt {server}"))
-        .expect(0);
-    wait("a status without problems", || {
-        status("--json").parse::<serde_json::Value>().unwrap()["problems"] == serde_json::json!([])
-    });
+    fixture.configure(&hook("/app"));
+    let said = fixture.run("sync --outside-stages --adopt").expect(3).stderr;
+
+    assert!(said.contains("dropped the after_sync command for /a*"), "{said}");
+    assert_eq!(text_of(&fixture.treekeeper.home().join("ran")), "/app\n");
+    assert!(!fixture.printed(&["status"]).contains("owed"));
+    assert!(
+        fixture
+            .printed(&["audit"])
+            .contains("drop required [[after_sync]] for /a*")
+    );
 }
 
 #[test]

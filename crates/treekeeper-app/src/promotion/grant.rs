@@ -17,9 +17,6 @@ use treekeeper_sync::operation::Timestamp;
 
 use crate::operate::{audit, ledger};
 
-/// The shortest abbreviation of a commit id that is accepted.
-pub const DIGITS_MIN: usize = 7;
-
 /// An action on a commit, as it was requested.
 #[derive(Clone, Copy, Debug)]
 pub struct UnresolvedCommitRequest<'a> {
@@ -141,10 +138,11 @@ pub fn commit_named(facts: &Facts, id: &str) -> Result<Revision, Problem> {
 /// # Errors
 /// Returns a usage error.
 pub fn check_commit_id(id: &str) -> Result<(), Problem> {
-    if id.len() < DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+    if id.len() < Revision::DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(Problem::usage(format!(
-            "{} is not a commit id of at least {DIGITS_MIN} digits",
-            quoted(id)
+            "{} is not a commit id of at least {} digits",
+            quoted(id),
+            Revision::DIGITS_MIN
         )));
     }
     Ok(())

@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::promotion::grant::DIGITS_MIN;
 use treekeeper_app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
 use treekeeper_controller::Source;
 use treekeeper_controller::changes::Changes;
@@ -480,7 +479,7 @@ impl Sources {
             .as_ref()
             .and_then(|it| it.fetched().branch.find(id).cloned());
         let mut known = [on_branch, deployed, self.known_newest()].into_iter().flatten();
-        known.find(|commit| id.len() >= DIGITS_MIN && commit.as_str().starts_with(id))
+        known.find(|commit| id.len() >= Revision::DIGITS_MIN && commit.as_str().starts_with(id))
     }
 
     fn known_newest(&self) -> Option<Revision> {

@@ -47,7 +47,12 @@ pub fn whole_seconds(time: Timestamp) -> Timestamp {
 /// Quotes a word for a shell, unless it needs no quotes.
 pub fn shell_word(word: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-:,".contains(character);
-    if !word.is_empty() && word.chars().all(is_plain) {
+    let is_flag = |character: char| character == '=' && word.starts_with("--");
+    if !word.is_empty()
+        && word
+            .chars()
+            .all(|character| is_plain(character) || is_flag(character))
+    {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))

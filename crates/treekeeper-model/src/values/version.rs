@@ -22,6 +22,9 @@ impl<'de> Deserialize<'de> for Revision {
 }
 
 impl Revision {
+    /// The fewest digits of an abbreviated id that cannot be taken for a number or a word.
+    pub const DIGITS_MIN: usize = 7;
+
     /// Returns the revision that `text` names, if it is a full commit id.
     pub fn parse(text: &str) -> Option<Revision> {
         let whole = matches!(text.len(), 40 | 64)

@@ -1,5 +1,7 @@
 //! The state and the sentence that follow from observations.
 
+use std::sync::Arc;
+
 use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};
 use treekeeper_model::code::Code;
 use treekeeper_model::{DataVersion, Failure, Observed, Revision};
@@ -8,7 +10,7 @@ use treekeeper_status::drift::{Drift, UnknownDrift};
 use treekeeper_status::observation::ReadingWithRecords;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_status::*;
-use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::gate::{Asked, Question};
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
@@ -142,13 +144,16 @@ fn blocker_clears_with_its_cause_and_an_invalid_commit_is_blocked() {
         cluster: cluster("null", drift(0)),
         ..StatusInputs::default()
     };
-    let stopped = treekeeper_sync::gate::stopped(
-        known.cluster.as_ref().unwrap().0.cluster(),
-        &Default::default(),
-        None,
+    let asked = Asked::of(
+        known.reading().unwrap().cluster(),
+        Question::default(),
+        Timestamp::UNIX_EPOCH,
     );
-    let blockers: Vec<Blocker> = stopped.into_iter().collect();
-    known.record_poll(poll(NEWER, Outcome::Refused(blockers)), Timestamp::UNIX_EPOCH);
+    let refused = Attempt {
+        asked: Arc::new(asked.clone()),
+        ..poll(NEWER, Outcome::Refused(asked.answer))
+    };
+    known.record_poll(refused, Timestamp::UNIX_EPOCH);
     assert_eq!(ClusterStatus::of(&known).codes(), [Code::STOPPED]);
     known.cluster = cluster(&format!("\"{DEPLOYED}\""), drift(0));
     let report = ClusterStatus::of(&known);

@@ -131,7 +131,7 @@ fn sync_writes_nothing_after_an_unlock_request() {
 fn concurrent_edit_of_a_managed_znode_triggers_a_replan() {
     let (fixture, [_, after]) = fixture();
     fixture
-        .sync_with(&[], 0, || fixture.write("/app/changed", "{\"v\":9,\"by\":1}"))
+        .sync_with(&[], 0, || fixture.write("/app/changed", "{\"v\":9}"))
         .expect(0);
     assert_eq!(fixture.proxy().counted(), 2);
     // Two writes: the edit, then ours over what the second plan has read.

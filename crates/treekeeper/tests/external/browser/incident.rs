@@ -70,7 +70,7 @@ fn failed_canary_is_fixed_from_the_dashboard_after_a_leader_failover() {
 
     let bad = push(0);
     shows("commit failed and is still live");
-    shows(&format!("treekeeper rollback {good:.12} --force"));
+    shows(&format!("treekeeper rollback {good:.12} --force=stop"));
     shows("0 of 2 converged");
     assert!(runs("web-2", &good));
     let fix = push(8);

@@ -96,7 +96,7 @@ fn changing_the_lock_style_requires_adopt() {
     insta::assert_snapshot!(talk(&output), @"
     refused[TK1005]: earlier syncs of this tree used the zktools lock, but this sync would use the kazoo lock
     hint: use the repository and the settings of the earlier syncs
-    hint: or deploy ID, which takes over the cluster: `treekeeper sync --revision ID --adopt --lock kazoo`
+    hint: or deploy ID with `--adopt`, which takes over the cluster
     ");
     expect_before(&fixture, &before);
     assert!(!fixture.session().exists(KAZOO_LOCK));

@@ -371,9 +371,9 @@ fn plan_and_sync_report_who_can_read_new_znodes() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    note: every sync of this cluster now needs these safeguards: auth.acl
     + /a/b/c
     + /a/d
-    note: every sync of this cluster now needs these safeguards: auth.acl
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
     Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);

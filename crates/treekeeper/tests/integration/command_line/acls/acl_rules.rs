@@ -33,10 +33,10 @@ fn new_znodes_get_the_last_matching_rule_and_children_inherit_it() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     warning: the [[acl.rule]] for /typo matches no znode
+    note: every sync of this cluster now needs these safeguards: [acl]
     + /configs
     + /configs/a
     + /configs/b
-    note: every sync of this cluster now needs these safeguards: [acl]
     note: /configs and another new znode get the ACL digest:keeper:cdrwa, digest:solr:r; only digest:keeper, digest:solr can read them
     note: /configs/a gets the ACL digest:keeper:rwa, world:anyone:r; anyone can read it
     Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
@@ -133,7 +133,7 @@ fn enforce_mode_sets_acls_and_restore_reverts_them() {
     assert!(
         fixture
             .transcript("history", 0)
-            .contains("+0 ~1 -0, 2 ACLs, 2 saved")
+            .contains("+0 ~1 -0, 2 ACLs, backup")
     );
     let copies = fixture.keeper().dump("/treekeeper");
     assert!(

@@ -100,7 +100,7 @@ fn status_blames_the_host_when_the_rollback_also_fails() {
     assert_snapshot!(advice(&fixture), @r#"
     ALL STOP: the deployed commit failed and is still live.
     cause     the deploy failed on web-2: /bin/sh exited with code 1: disk full; 1 host succeeded
-    next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
+    next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force=stop`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     "#);
 
@@ -211,7 +211,7 @@ fn status_suggests_the_running_commit_when_no_host_can_deploy_the_target() {
     let full = machine.file("full", "");
     fixture.run("rollback 1").expect(0);
 
-    let offer = format!("rollback {running:.12} --force");
+    let offer = format!("rollback {running:.12} --force=stop,hosts");
     wait("the offer", || fixture.run("status").stdout.contains(&offer));
     std::fs::remove_file(full).unwrap();
     fixture.run(&offer).expect(0);

@@ -43,7 +43,7 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
       host web-2 is missing, last active at TIME
     hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
     hint: list the hosts: `treekeeper hosts`
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force=hosts`
     ");
     let before = fixture.freeze_tree();
     fixture.treekeeper.run(&["sync"]).expect(4);
@@ -57,7 +57,7 @@ fn missing_host_blocks_sync_until_an_operator_intervenes() {
       host web-2 is missing since TIME
     hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
     hint: list the hosts: `treekeeper hosts`
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force=hosts`
     ");
     assert_snapshot!(fixture.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: deployments do not wait for it while it is offline.");
     assert_snapshot!(fixture.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
@@ -109,7 +109,7 @@ fn sync_is_refused_without_listed_hosts_or_the_minimum_host_count() {
     refused[TK1018]: host web-1 is missing
     refused[TK1018]: 0 hosts are online, but at least 1 are required
     hint: start the agents of the offline hosts, or require fewer hosts in [hosts] (`list`, `min`)
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force=hosts`
     ");
     assert_snapshot!(fixture.printed(&["hosts"]), @"
     No host is online, 1 missing.

@@ -54,7 +54,7 @@ fn hosts_path_is_read_from_the_cluster_state() {
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force=hosts`
     ");
     fixture.session().delete("/web-hosts/web-1");
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -67,7 +67,7 @@ fn hosts_path_is_read_from_the_cluster_state() {
     INFO ZK Version: <second>
     refused[TK1016]: this cluster's hosts znode is /web-hosts, but this configuration uses /hosts
     hint: use the repository and the settings of the earlier syncs
-    hint: or deploy <third short>, which takes over the cluster: `treekeeper sync --revision <third short> --adopt`
+    hint: or deploy <third short> with `--adopt`, which takes over the cluster
     ");
     fixture.treekeeper.run(&["sync", "--adopt"]).expect(0);
     assert_eq!(fixture.session().json("/hosts")["version"], third);

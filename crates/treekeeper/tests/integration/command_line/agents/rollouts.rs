@@ -77,7 +77,7 @@ fn hosts_wait_until_the_canary_runs_the_version() {
     INFO ZK Version: <second>
     refused[TK1018]: no canary is online: web-1
     hint: start the agent on a canary, or change `canary` in [hosts]
-    hint: or deploy <third short>, which continues without a canary (hosts still wait for a known canary until it is back online or drained): `treekeeper sync --revision <third short> --force`
+    hint: or deploy <third short>, which continues without a canary (hosts still wait for a known canary until it is back online or drained): `treekeeper sync --revision <third short> --force=hosts`
     ");
 }
 

@@ -162,6 +162,10 @@ fn assert_accepted(fixture: &Fixture, command: &str, offered_in: &str) {
     let output = fixture
         .treekeeper
         .run_in(&fixture.repository.path(), &Vec::from_iter(command.split(' ')));
+    // A plain capture keeps the undeployed edit of a conflict, and names the flag that discards it.
+    if command == "capture" && output.stderr.contains("a different, undeployed change") {
+        return assert!(output.stderr.contains("--take-live"), "{}", output.stderr);
+    }
     assert_eq!(
         output.status, 0,
         "`{command}` said:\n{}\nand was offered in:\n{offered_in}",
@@ -206,7 +210,19 @@ fn check(context: Context) {
 
         let deploys = |command: &String| command.starts_with("sync") && !command.contains("--repair");
         let is_overridable = block.has_override && context != Context::Pinned;
-        assert_eq!(commands.iter().any(deploys), is_overridable, "{text}");
+        let is_takeover = ["TK1004", "TK1005", "TK1014", "TK1016"].contains(&block.code);
+        assert_eq!(
+            commands.iter().any(deploys),
+            is_overridable && !is_takeover,
+            "{text}"
+        );
+        if is_takeover && is_overridable {
+            let flags = text
+                .split('`')
+                .find(|span| span.starts_with("--") && span.ends_with("--adopt"))
+                .expect(&text);
+            assert_accepted(&blocked(&block, context), &format!("sync {flags}"), &text);
+        }
         assert!(
             commands
                 .iter()
@@ -265,7 +281,7 @@ fn suggested_command_combines_all_overrides_with_user_flags() {
     hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live /app`
-    hint: or deploy <second short>, which deletes all orphans, lifts ALL STOP, undoes the deployed commits that are not in the target commit's history, allows the deletions once and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --allow-delete 3 --overwrite /app --lock-wait 60s --reason 'a test'`
+    hint: or deploy <second short>, which deletes all orphans, lifts ALL STOP, undoes the deployed commits that are not in the target commit's history, allows the deletions once and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force=stop --allow-rewind --prune-roots --allow-delete 3 --overwrite /app --lock-wait 60s --reason 'a test'`
     ");
 }
 
@@ -295,7 +311,7 @@ fn rollback_over_the_delete_limit_suggests_a_dry_run_first() {
             commands[0].starts_with("rollback") && commands[0].contains("--dry-run"),
             "{text}"
         );
-        assert!(commands[1].ends_with("--force --allow-delete 3"), "{text}");
+        assert!(commands[1].ends_with("--force=stop --allow-delete 3"), "{text}");
     }
 }
 

@@ -106,7 +106,7 @@ fn resume_accepts_only_a_valid_version_argument() {
     let other = "0123456789012345678901234567890123456789";
     assert_snapshot!(fixture.refusal(&["resume", other], 1), @"
     error[TK1205]: HEX is not a branch, tag or commit of the repository
-    hint: list the branches and tags: `git ls-remote URL`
+    hint: if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags
     ");
     assert_eq!(version(&fixture), json!(null), "git knows that it is no commit");
     let blind = Treekeeper::without_repository(fixture.connect());
@@ -205,7 +205,7 @@ fn stop_blocks_the_first_sync() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <first short>, which lifts ALL STOP: `treekeeper sync --revision <first short> --force`
+    hint: or deploy <first short>, which lifts ALL STOP: `treekeeper sync --revision <first short> --force=stop`
     ");
     assert_snapshot!(fixture.refusal(&["resume"], 1), @"
     error[TK1117]: no previous cluster version is recorded
@@ -219,13 +219,13 @@ fn stop_blocks_the_first_sync() {
 fn a_pause_ends_with_a_sync_that_names_its_commit() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
-    assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until `treekeeper resume`, or a sync that names its commit.");
+    assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until `treekeeper resume --hosts`, or a sync that names its commit.");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Paused: hosts will not deploy.
     state     paused
-    paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume`
-    next      end the pause of host deploys: `treekeeper resume`
+    paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume --hosts`
+    next      end the pause of host deploys: `treekeeper resume --hosts`
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);

@@ -78,9 +78,9 @@ fn history_show_prints_the_changes_of_a_deployment() {
 fn history_lists_deployments_newest_first() {
     let fixture = fixture();
     assert_snapshot!(table(&fixture), @r#"
-    #2 <second short> "Edit"
+    <second short> "Edit"
     TIME sync +1 ~1 -1 MACHINE
-    #1 <first short> "Edit"
+    <first short> "Edit"
     TIME sync +2 ~0 -0 MACHINE
     To roll back, specify a commit id: `treekeeper rollback COMMIT`
     "#);
@@ -136,7 +136,7 @@ fn history_omits_no_op_syncs_and_dry_runs() {
     fixture.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
     assert_eq!(entries(&fixture).len(), 2);
     fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME repair +0 ~1 -0, 1 saved MACHINE");
+    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME repair +0 ~1 -0, backup 4 MACHINE");
 }
 
 #[test]
@@ -352,7 +352,7 @@ fn repeated_rollbacks_skip_rolled_back_commits() {
     assert_eq!(went_to(&["rollback", second.trim()]), r#"{"version":"<second>"}"#);
     assert_snapshot!(fixture.refusal(&["rollback", "no-such-tag"], 1), @"
     error[TK1205]: no-such-tag is not a branch, tag or commit of the repository
-    hint: list the branches and tags: `git ls-remote URL`
+    hint: if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags
     ");
 }
 
@@ -403,7 +403,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: wait until the hosts have converged: `treekeeper hosts`
     hint: review the deletions in the plan
-    hint: or roll back anyway to <first short>, which does not wait for the hosts, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which does not wait for the hosts, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force=hosts --allow-delete 30`
     ");
     let output = fixture.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
     assert!(
@@ -427,7 +427,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
     hint: review the deletions in the plan
-    hint: or roll back anyway to <first short>, which lifts ALL STOP, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which lifts ALL STOP, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force=stop --allow-delete 30`
     ");
     assert_snapshot!(fixture.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r#"
     CRITICAL ALL STOP, cluster version is None
@@ -479,6 +479,6 @@ fn the_plan_of_a_refused_rollback_is_shown() {
     The rollback would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <second>)
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or roll back anyway to <first short>, which does not wait for the hosts and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
+    hint: or roll back anyway to <first short>, which does not wait for the hosts and pins the cluster until you unpin it: `treekeeper rollback <first short> --force=hosts`
     "#);
 }

@@ -47,7 +47,7 @@ fn a_pause_by_another_tool_does_not_inherit_an_earlier_reason() {
     fixture.write("/hosts", r#"{"version":false}"#);
     let status = fixture.run("status").stdout;
     assert!(
-        !status.contains("kernel") && status.contains("`treekeeper resume`"),
+        !status.contains("kernel") && status.contains("`treekeeper resume --hosts`"),
         "{status}"
     );
 }

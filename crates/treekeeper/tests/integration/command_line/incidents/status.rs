@@ -38,7 +38,7 @@ fn status_shows_hosts_and_their_errors() {
     state     failed
     failed    the deployment of <first short> "Edit"
     cause     the deploy failed on web-2: no space\u{1b}[31m; 2 hosts succeeded
-    next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
+    next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force=hosts`
     next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
@@ -151,9 +151,9 @@ fn status_shows_hosts_and_their_errors() {
             "rollback",
             "1",
             "--dry-run",
-            "--force"
+            "--force=hosts"
           ],
-          "command": "treekeeper rollback 1 --dry-run --force",
+          "command": "treekeeper rollback 1 --dry-run --force=hosts",
           "commit": null,
           "kind": "inspect",
           "role": "viewer",

@@ -66,8 +66,8 @@ fn stop_report_includes_host_errors() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx ... xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx
-    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force=stop`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     ");
     assert_snapshot!(fixture.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
@@ -82,8 +82,8 @@ fn stop_report_includes_host_errors() {
     failed    the commits 012345678901..<first short>, which could not be read
     cause     the deploy failed on web-1, web-3: disk\u{1b}[31m full; 0 hosts succeeded
     stopped   by MACHINE since TIME: two hosts are down; lifting it leaves the failed commit live: `treekeeper resume`
-    next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force=stop`
+    next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     more      1 other step; -v shows all
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago)
@@ -98,8 +98,8 @@ fn stop_report_includes_host_errors() {
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full
         host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx ... xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx
-    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force=stop`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     "#);
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
@@ -119,8 +119,8 @@ fn stop_report_includes_host_errors() {
       host x-16 without a version reports: me too
       host x-17 without a version reports: me too
       and 2 more: `status` shows the full list
-    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
-    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force=stop`
+    hint: if the commit contains the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     ");
     assert_snapshot!(fixture.said(&["resume"]), @r"
     warning: this command redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more

@@ -176,7 +176,7 @@ fn diff_reports_errors_in_every_format() {
     assert_snapshot!(comment.stdout, @"
     **Failed: `1111111111111111111111111111111111111111` is not a branch, tag or commit of the repository (TK1205).**
 
-    Hint: list the branches and tags: `git ls-remote URL`
+    Hint: if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags
     ");
     assert_eq!(comment.stderr, text.stderr);
 }

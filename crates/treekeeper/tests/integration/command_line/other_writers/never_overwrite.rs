@@ -49,7 +49,7 @@ fn conflict_blocks_sync_until_passed_to_overwrite() {
         "{said}"
     );
     assert!(
-        said.contains("~ n = 7 -> 2") && said.contains("- password"),
+        said.contains("~ n = 7 -> 2") && said.contains("(1 unchanged)"),
         "{said}"
     );
     assert!(!said.contains("hunter2"), "{said}");

@@ -29,7 +29,7 @@ fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     ~ /app/ours
         ~ n = 1 -> 2
     = drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
-    ! conflict: /app/both was also changed in ZooKeeper, and the commit takes precedence
+    ! conflict: /app/both (n) was also changed in ZooKeeper, and the commit takes precedence
     Plan: 0 to create, 2 to change, 0 to delete (1 transaction, N bytes).
     ");
     check(
@@ -49,7 +49,7 @@ fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     ~ /app/both
     ~ /app/ours
     note: drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
-    note: conflict: /app/both was also changed in ZooKeeper, and the commit takes precedence
+    note: conflict: /app/both (n) was also changed in ZooKeeper, and the commit takes precedence
     Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(
@@ -212,7 +212,7 @@ fn refuse_policy_lists_drift_and_writes_nothing() {
       /app/theirs
       /app/new
     hint: see what was changed outside git: `treekeeper diff`
-    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: or deploy <second short>, which replaces the configured drift policy and overwrites all drift (with a backup): `treekeeper sync --revision <second short> --on-drift overwrite`
     ");
     let clean = Fixture::synced(&[("a.zk", FIRST)]);
@@ -233,7 +233,7 @@ fn saved_plan_records_the_keep_policy() {
 }
 
 #[test]
-fn keep_policy_overwrites_and_backs_up_drift_without_the_deployed_commit() {
+fn adopting_sync_overwrites_and_backs_up_drift_without_the_deployed_commit() {
     let fixture = drifted();
     fixture.said(&["sync", "--on-drift", "keep"]);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
@@ -245,6 +245,7 @@ fn keep_policy_overwrites_and_backs_up_drift_without_the_deployed_commit() {
         "--on-drift",
         "keep",
         "--allow-rewind",
+        "--adopt",
         "--tree-directory",
         other_mirror,
     ]);

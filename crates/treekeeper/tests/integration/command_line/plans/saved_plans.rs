@@ -109,7 +109,7 @@ fn plan_out_reports_whether_the_plan_was_saved() {
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force=stop`
     Saved, but `treekeeper apply plan.json` is currently blocked for the same reasons as a sync.
     "#);
     assert_snapshot!(run(&["plan", "--out", "nowhere/plan.json"], 1), @"
@@ -284,7 +284,7 @@ fn apply_has_the_same_gates_as_sync() {
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper apply plan.json --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper apply plan.json --force=hosts`
     ");
     assert_snapshot!(fixture.said(&["apply", "plan.json", "--force"]), @r#"
     INFO VCS Version: <second>

@@ -200,7 +200,7 @@ fn server_check_reports_blockers_and_returns_their_exit_code() {
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
-    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force=stop`
     "#);
     fixture.treekeeper.run(&["resume"]).expect(0);
     fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
@@ -216,7 +216,7 @@ fn server_check_reports_blockers_and_returns_their_exit_code() {
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
     hint: wait until the hosts have converged: `treekeeper hosts`
-    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force=hosts`
     "#);
 }
 

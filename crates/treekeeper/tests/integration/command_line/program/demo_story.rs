@@ -42,6 +42,7 @@ fn demo_output_matches_snapshot() {
        INFO Version mismatch detected, resyncing
        INFO Importing shop.zk
        INFO Importing solr
+       note: every sync of this cluster now needs these safeguards: canary in [hosts]
        + /configs
        + /configs/shop
        + /configs/shop/solrconfig.xml
@@ -49,7 +50,6 @@ fn demo_output_matches_snapshot() {
        + /shop
        + /shop/database
        + /shop/preview
-       note: every sync of this cluster now needs these safeguards: canary in [hosts]
        Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction (branch main, "The shop").
        $ treekeeper tree /shop
        /shop : web shop
@@ -88,7 +88,7 @@ fn demo_output_matches_snapshot() {
        ...
        refused[TK1002]: 1 host has not converged
        hint: wait until the hosts have converged: `treekeeper hosts`
-       hint: or deploy ce9c027d9c94, which does not wait for the hosts: `treekeeper sync --revision ce9c027d9c94 --force`
+       hint: or deploy ce9c027d9c94, which does not wait for the hosts: `treekeeper sync --revision ce9c027d9c94 --force=hosts`
        # exit code 4
        # web-2 has caught up
        $ treekeeper sync
@@ -161,7 +161,7 @@ fn demo_output_matches_snapshot() {
        cause     the deploy failed on web-1: /bin/sh exited with code 1: no workers; 0 hosts succeeded
        stopped   by web-1 since TIME; lifting it leaves the failed commit live: `treekeeper resume`
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
-           `treekeeper rollback a8bcc9df25be --force`
+           `treekeeper rollback a8bcc9df25be --force=stop`
        next      push a fix or a revert, then see how to deploy the new commit: `treekeeper status --fetch`
        more      1 other step; -v shows all
        deployed  741c0bc6c378 "No workers" by MACHINE, 0s ago

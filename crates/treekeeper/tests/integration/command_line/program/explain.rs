@@ -100,7 +100,7 @@ fn unknown_code_is_a_usage_error_with_suggestions() {
 #[test]
 fn explain_lists_the_blockers_for_an_exit_code() {
     let treekeeper = Treekeeper::offline();
-    assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @r"
+    assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @"
     exit code 3: blocked by policy
 
     TK1003  history           the deployed commit is not an ancestor of the new one (exit code 3)
@@ -122,7 +122,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1023  acl-lockout       an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable    anyone could read decrypted data or a secret (exit code 3)
     TK1025  failed-commit     the commit failed in this cluster before (exit code 3)
-    TK1026  promotion         a stage or a recorded safeguard holds this commit (exit code 3)
+    TK1026  promotion         a stage holds this commit (exit code 3)
     TK1028  conflict          the sync would undo another client's write (exit code 3)
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index      a schema change would break a Solr index (exit code 3)
@@ -132,6 +132,7 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1035  unloadable        Solr would refuse or misread a configset (exit code 3)
     TK1037  restored          ZooKeeper was restored from an older copy (exit code 3)
     TK1038  misread           the commit introduces a file that would be misread (exit code 3)
+    TK1039  safeguards        the configuration lacks a recorded safeguard (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

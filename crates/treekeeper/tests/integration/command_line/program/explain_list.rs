@@ -6,7 +6,7 @@ use crate::support::treekeeper::Treekeeper;
 
 #[test]
 fn explain_without_arguments_lists_all_codes() {
-    assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @r"
+    assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @"
     TK0101  unrecognized-line        a line is not a node, property, link or comment
     TK0102  bad-link                 a link has no name, no target or too many words
     TK0103  indent                   the indentation does not match any earlier line
@@ -95,7 +95,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1023  acl-lockout              an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable           anyone could read decrypted data or a secret (exit code 3)
     TK1025  failed-commit            the commit failed in this cluster before (exit code 3)
-    TK1026  promotion                a stage or a recorded safeguard holds this commit (exit code 3)
+    TK1026  promotion                a stage holds this commit (exit code 3)
     TK1027  deployment-failed        a reload, a health check or a host failed (exit code 9)
     TK1028  conflict                 the sync would undo another client's write (exit code 3)
     TK1029  reload-owed              a reload or a required command has no verdict (exit code 8)
@@ -108,6 +108,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK1036  paused                   a pause holds this sync (exit code 10)
     TK1037  restored                 ZooKeeper was restored from an older copy (exit code 3)
     TK1038  misread                  the commit introduces a file that would be misread (exit code 3)
+    TK1039  safeguards               the configuration lacks a recorded safeguard (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout

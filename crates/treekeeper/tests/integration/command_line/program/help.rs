@@ -81,9 +81,12 @@ fn sync_help_matches_snapshot() {
               (on a terminal only)
 
     Overrides:
-      -f, --force
-              Lift ALL STOP, and override unconverged hosts and an earlier failure of the commit; does
-              not override the lock, the delete limit or the history check
+      -f, --force[=<CAUSES>]
+              Lift ALL STOP, and override unconverged hosts, misread files and an earlier failure of the
+              commit; with a list, only these causes; never the lock, the delete limit or the history
+              check
+              
+              [possible values: stop, hosts, files, failed]
 
           --allow-rewind
               Allow a commit that does not descend from the deployed commit

@@ -425,6 +425,9 @@ fn effective_buttons(event: &str) -> String {
                 .contains(named)
         };
         wait(&format!("{action} after {event}"), || match action.as_str() {
+            "promote" if event == "rollback 1" => {
+                form.contains("because the cluster is pinned") && is_listed("approvals")
+            }
             "promote" | "rollback" => fixture.version_of("prod-1") == named,
             "approve" => is_listed("approvals"),
             "reject" => is_listed("rejections"),
@@ -456,7 +459,7 @@ fn pipeline_buttons_take_effect_in_every_state() {
     force push: approve, reject, stop
     protected: approve, reject, rollback, stop
     stop: approve, reject, resume, rollback
-    rollback 1: approve, reject, stop, unpin
+    rollback 1: approve, promote, reject, stop, unpin
     reject NEWEST --reason late: retry, rollback, stop
     ");
 }

@@ -172,13 +172,13 @@ fn timeline_shows_deployments_and_rollbacks_with_their_recorded_verdicts() {
     insta::assert_snapshot!(timeline(&page_with(&address, "/", ">live<")), @"
     Last deployments
     Automatic rollback to Eight &#60;workers> live
-    ID Ada, 1 znode created, 1 changed, #4 rollback
+    ID Ada, 1 znode created, 1 changed, rollback
     No workers failed
-    ID Ada, 1 znode changed, 1 deleted, #3 sync
+    ID Ada, 1 znode changed, 1 deleted, sync
     Eight &#60;workers> passed
-    ID Ada, 1 znode created, 1 changed, #2 sync
+    ID Ada, 1 znode created, 1 changed, sync
     Unwatched superseded
-    ID Ada, 1 znode created, #1 sync
+    ID Ada, 1 znode created, sync
     ");
 
     fixture.session().set("/treekeeper/promotion", b"damaged");
@@ -204,7 +204,7 @@ fn timeline_follows_syncs_and_reports_unreadable_entries() {
     insta::assert_snapshot!(timeline(&page_with(&address, "/", "Second</b></a> <span class=\"tag live")), @"
     Last deployments
     Second live
-    ID Ada, 1 znode changed, #2 sync
+    ID Ada, 1 znode changed, sync
     Entry 1 cannot be read: expected value at line 1 column 1
     ");
 }

@@ -75,7 +75,7 @@ fn standby_returns_the_leader_result_with_the_local_exit_code() {
     ada.run("pause", 5);
     push(&fixture, 2);
     let refused = ada.run("sync", 5);
-    assert!(refused.contains(" --force --server URL`"), "{refused}");
+    assert!(refused.contains(" --force=stop --server URL`"), "{refused}");
     let refused = ada.json("sync", 5);
     check("serve-order", &refused.to_string(), "a refused sync");
     assert_eq!(

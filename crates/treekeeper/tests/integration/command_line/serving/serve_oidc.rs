@@ -100,7 +100,7 @@ fn bearer_token_is_fully_validated_and_its_user_is_audited() {
             .treekeeper
             .run(&[command, "--server", &server, "--token-file", "token"])
     };
-    run("pause").expect(0);
+    run("stop").expect(0);
     assert!(
         run("resume")
             .expect(1)

@@ -219,7 +219,7 @@ fn clone_without_a_remote_is_not_used_beside_a_daemon() {
     laptop.fixture.session().create("/treekeeper/leader", b"");
     assert_snapshot!(laptop.run("cd own; tk sync"), @"
     error[TK1110]: this clone cannot deploy: the cluster has a daemon or a stage, which has not recorded its repository
-    hint: run the command on a configured machine, or use --server; for a daemon that is gone permanently, see `serve --retire`
+    hint: run the command on a configured machine, or use --server or --url GIT_URL; for a daemon that is gone permanently, see `serve --retire`
     [64]
     ");
 }

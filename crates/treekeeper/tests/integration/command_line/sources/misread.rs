@@ -155,6 +155,9 @@ fn cluster_without_a_deployed_commit_compares_with_the_first_parent() {
     commit(&fixture, &faulty);
     fixture.first_refusal(&["sync"], 3);
     commit(&fixture, &[faulty[0], faulty[1], ("README", "")]);
+    fixture.first_refusal(&["sync"], 3);
+
+    commit(&fixture, &[faulty[1], ("README", "")]);
     fixture.said(&["sync"]);
     assert_eq!(fixture.session().text("/a"), r#"{"n":[1,0]}"#);
 }
@@ -226,10 +229,15 @@ fn finding_in_an_encrypted_file_blocks_without_quoting_it() {
 #[test]
 fn commit_that_only_mounts_a_file_does_not_introduce_its_conflict() {
     let fixture = Fixture::new();
-    let base = fixture
-        .repository
-        .commit(&[("m/words.txt", CONFLICT), ("spring/shop.properties", "a=1\n")]);
+    let unmounted = [
+        ("a.zk", "/a\n"),
+        ("m/words.txt", CONFLICT),
+        ("spring/shop.properties", "a=1\n"),
+    ];
+    let base = fixture.repository.commit(&unmounted);
+    fixture.said(&["sync"]);
     commit(&fixture, &[("m/words.txt", CONFLICT)]);
+
     assert!(review(&fixture, &base, 0).contains("[TK0584]"));
     fixture.said(&["sync"]);
 }

@@ -218,7 +218,7 @@ fn configured_mounts_are_synced_and_changing_them_requires_adopt() {
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this sync would read no configured mounts
     hint: use the repository and the settings of the earlier syncs
-    hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt`
+    hint: or deploy <second short> with `--adopt`, which takes over the cluster
     ");
 }
 

@@ -286,7 +286,7 @@ fn permanent_git_errors_fail_immediately_and_transient_errors_are_retried() {
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--revision", "v9"], 1), @"
     error[TK1205]: v9 is not a branch, tag or commit of the repository
-    hint: list the branches and tags: `git ls-remote URL`
+    hint: if the commit is not pushed, push it; `git ls-remote URL` lists the branches and tags
     ");
 }
 

@@ -259,7 +259,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     A sync would be blocked now:
       - [TK1038] /configs/b.yml is not valid YAML: duplicate key 'a' (line 2); correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]] [TK0580]
     hint: correct the file in git
-    hint: or deploy <second short>, which ignores the finding and does not wait for the hosts: `treekeeper sync --revision <second short> --force`
+    hint: or deploy <second short>, which ignores the finding: `treekeeper sync --revision <second short> --force=files`
     "#);
 }
 

@@ -122,10 +122,10 @@ fn unreadable_znodes_outside_git_do_not_block_a_sync_if_protected() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    note: every sync of this cluster now needs these safeguards: /a/private in delete.protect, /a/secret in delete.protect
     ~ /a/b
     note: /a/private is kept: it is protected, and no tree file defined it
     note: /a/secret is kept: it is protected, and no tree file defined it
-    note: every sync of this cluster now needs these safeguards: /a/private in delete.protect, /a/secret in delete.protect
     note: /vault is no longer in the files, but is kept: its ACL denies read access; to keep it for good, add it to `ignore` in [ownership]
     Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);

@@ -38,7 +38,7 @@ fn rolled_back_commit_is_refused_on_every_machine_until_it_is_retried() {
 
     let refusal = laptop.run(&["sync"]).expect(3).stderr;
     assert!(refusal.contains("TK1025"), "{refusal}");
-    assert!(!refusal.contains("--outside-stages"), "{refusal}");
+    assert!(!refusal.contains("`treekeeper sync"), "{refusal}");
     let refusal = laptop.run(&["sync", "--outside-stages"]).expect(3).stderr;
     assert!(refusal.contains("TK1025"), "{refusal}");
     assert_ne!(fixture.version(), failed);

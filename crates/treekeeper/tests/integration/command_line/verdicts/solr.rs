@@ -16,8 +16,8 @@ fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {
     assert!(shop.said("plan --json", 0).contains(r#""collections":["shop"]"#));
     assert_eq!(shop.node().requests, [""; 0]);
     assert_snapshot!(shop.said("sync", 0), @r#"
-    ~ /configs/shop/solrconfig.xml
     note: every sync of this cluster now needs these safeguards: [solr]
+    ~ /configs/shop/solrconfig.xml
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Reloaded the collection shop.
     "#);
@@ -62,8 +62,8 @@ fn commit_rejected_by_solr_is_rolled_back_and_not_redeployed() {
         let waiting = "waiting for the reload of shop\n";
         assert_eq!(said.contains(waiting), is_slow);
         insta::allow_duplicates! { assert_snapshot!(said.replace(waiting, ""), @r#"
-        ~ /configs/shop/solrconfig.xml
         note: every sync of this cluster now needs these safeguards: [solr]
+        ~ /configs/shop/solrconfig.xml
         Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
         Reloaded the collection shop.

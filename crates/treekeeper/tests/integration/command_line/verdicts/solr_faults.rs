@@ -51,10 +51,10 @@ fn fault_blocks_only_the_commit_that_introduces_it() {
     let shop = without_solr();
     let schema = ("c/shop/managed-schema.xml", &*misspelled());
     commit(&shop, &[schema]);
-    assert_snapshot!(shop.said("sync", 3), @r"
+    assert_snapshot!(shop.said("sync", 3), @"
     refused[TK1035]: price: defined with multiValue instead of multiValued. Solr would fail to load shop.
     hint: correct the configset
-    hint: or deploy <next short>, which ignores the finding and does not wait for the hosts: `treekeeper sync --revision <next short> --force`
+    hint: or deploy <next short>, which ignores the finding: `treekeeper sync --revision <next short> --force=files`
     ");
     shop.run("sync --force").expect(0);
 

@@ -14,8 +14,8 @@ fn next_sync_retries_an_owed_reload() {
     let second = shop.commit("second", "<two/>");
     shop.node().outage = Some(401);
     assert_snapshot!(shop.said("sync", 8), @r#"
-    ~ /configs/shop/solrconfig.xml
     note: every sync of this cluster now needs these safeguards: [solr]
+    ~ /configs/shop/solrconfig.xml
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     error[TK1029]: the reload for /configs/shop is owed: URL responded with 401: check `credentials` or `token` in [solr]
     hint: the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`

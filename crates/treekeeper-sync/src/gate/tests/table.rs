@@ -8,11 +8,11 @@ use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, HostsNode, L
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{ClusterVersion, DataVersion, Intent, Observed, Relation, Text};
 
-use super::tests::{cluster, commit, target};
-use super::{
+use super::{cluster, commit, target};
+use crate::action::{Deployer, Force, Overrides};
+use crate::gate::{
     Admission, Asked, Blocker, CommitFacts, HostRules, Question, SeenGenerations, Withheld, refusals,
 };
-use crate::action::{Deployer, Force, Overrides};
 use crate::intervention::Command;
 use crate::remedies::overrides_of;
 
@@ -127,7 +127,21 @@ fn each_situation_has_its_code_and_its_override() {
         writeln!(table, "{}", row.trim_end()).unwrap();
     }
 
-    insta::assert_snapshot!(table, @"");
+    insta::assert_snapshot!(table, @"
+    stopped: TK1001 --force=stop
+    lagging: TK1002 --force=hosts
+    pinned: TK1006
+    restored: TK1037
+    behind: TK1003 --allow-rewind
+    other-repository: TK1004 --adopt
+    other-lock: TK1005 --adopt
+    failed: TK1025 --force=failed
+    staged: TK1026
+    unguarded: TK1039 --outside-stages
+    paused: TK1036
+    stopped lagging: TK1001 --force=stop
+    pinned lagging failed unguarded: TK1025 TK1002 TK1006 TK1039 --force=hosts,failed --outside-stages
+    ");
     assert_eq!(found("", Overrides::default()), []);
 }
 
@@ -205,5 +219,9 @@ fn asking_again_shows_what_an_intervention_leaves() {
         writeln!(table, "{name}: {}", codes(&asked.again(&shown, &reading, NOW))).unwrap();
     }
 
-    insta::assert_snapshot!(table, @"");
+    insta::assert_snapshot!(table, @"
+    resume: TK1006 TK1038 TK1002
+    end of a pause: TK1001 TK1006 TK1038
+    unpin: TK1001 TK1038
+    ");
 }

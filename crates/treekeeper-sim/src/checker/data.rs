@@ -60,6 +60,7 @@ impl Checker {
     /// Returns what a transaction is about to overwrite that no commit has.
     pub(super) fn not_in_git(&mut self, operation: Operation, transaction: &Transaction) -> Vec<Copy> {
         let observed = self.records[operation.0].observed.0;
+        let keeps = self.records[operation.0].permit.keeps;
         let changes = transaction.changes.iter().filter(|it| self.is_of_the_tree(it));
         let changes = changes.filter(|it| !matches!(it, Applied::AclSet(_)));
         let overwritten = changes.filter_map(|change| self.mirror.nodes.get_key_value(path_of(change)));
@@ -68,9 +69,25 @@ impl Checker {
         let mut copies: Vec<Copy> = seen
             .map(|(path, node)| (path.clone(), node.data.to_vec()))
             .collect();
+        let written = |path: &str| {
+            transaction.changes.iter().find_map(|change| match change {
+                Applied::Set(set, data) if set == path && keeps => Some(Content::of(data)),
+                _ => None,
+            })
+        };
         for revision in self.repository.tips(0) {
             if let Some(meaning) = (!copies.is_empty()).then(|| self.meaning(&revision)).flatten() {
-                copies.retain(|(path, data)| meaning.stored.get(path) != Some(&Content::of(data)));
+                copies.retain(|(path, data)| {
+                    let Some(committed) = meaning.stored.get(path) else {
+                        return true;
+                    };
+                    // A merge loses nothing if it keeps each key in which the znode differs from the commit.
+                    let old = Content::of(data);
+                    let is_kept = |key: &str, value: Option<&Value>| {
+                        written(path).is_some_and(|new| new.get(key) == value)
+                    };
+                    old != *committed && !old.is_merge_of(committed, is_kept)
+                });
             }
         }
         copies

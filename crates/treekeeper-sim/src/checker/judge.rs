@@ -346,6 +346,7 @@ impl Checker {
             return self.blame("I5", what);
         }
         let old = self.mirror.nodes.get(&path).cloned();
+        let keeps = self.records[operation.0].permit.keeps;
         let Some(meaning) = self.meaning(&said.revision) else {
             return;
         };
@@ -360,7 +361,16 @@ impl Checker {
             .nodes
             .keys()
             .any(|other| root_of(other) == root_of(&path));
+        // Under `keep`, a key may stay as it was. `judge_whole` checks that the commit has not changed it.
+        let is_merge = |data: &[u8]| {
+            let Some((wanted, old)) = wanted.zip(old.as_ref()).filter(|_| keeps) else {
+                return false;
+            };
+            let merged = Content::of(data);
+            merged != old.content && merged.is_merge_of(wanted, |key, value| old.content.get(key) == value)
+        };
         let fault = match change {
+            Applied::Set(_, data) if is_merge(data) => None,
             Applied::Created(_, data, owner) => {
                 (wanted != Some(&Content::of(data)) || *owner != 0).then_some("creates what is not wanted")
             }

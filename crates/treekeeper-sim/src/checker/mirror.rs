@@ -39,6 +39,27 @@ impl Content {
         }
     }
 
+    /// Returns whether this has each key as `wanted` has it, or else one that `may_stay` with its value here.
+    pub(super) fn is_merge_of(
+        &self,
+        wanted: &Content,
+        may_stay: impl Fn(&str, Option<&Value>) -> bool,
+    ) -> bool {
+        let (Content::Properties(merged), Content::Properties(wanted)) = (self, wanted) else {
+            return false;
+        };
+        let mut keys = merged.keys().chain(wanted.keys());
+        keys.all(|key| merged.get(key) == wanted.get(key) || may_stay(key, merged.get(key)))
+    }
+
+    /// Returns a property; raw data have none.
+    pub(super) fn get(&self, key: &str) -> Option<&Value> {
+        match self {
+            Content::Properties(properties) => properties.get(key),
+            Content::Raw(_) => None,
+        }
+    }
+
     /// Returns how a file's properties are stored.
     pub fn stored(properties: &Properties) -> Content {
         match (properties.len(), properties.get(STRING_VALUE)) {

@@ -107,7 +107,7 @@ impl Checker {
     }
 
     /// Returns the first difference that no edit by others after `since` explains; with `from`, only among the znodes
-    /// that the commit has changed since that one.
+    /// and the keys that the commit has changed since that one.
     pub(super) fn difference(&mut self, revision: &str, from: Option<&str>, since: Moment) -> Option<String> {
         let before = from.and_then(|from| Some(self.meaning(from)?.stored.clone()));
         self.meaning(revision)?;
@@ -129,7 +129,20 @@ impl Checker {
                     node.content == *wanted
                 }
             });
-            if !is_right && !mirror.is_written(path, since) {
+            let is_merged = || {
+                let Some((earlier, node)) = before
+                    .as_ref()
+                    .and_then(|it| it.get(path))
+                    .zip(mirror.nodes.get(path))
+                else {
+                    return false;
+                };
+                let is_added = |key: &str| is_overlaid && wanted.get(key).is_none();
+                node.content.is_merge_of(wanted, |key, _| {
+                    earlier.get(key) == wanted.get(key) || is_added(key)
+                })
+            };
+            if !is_right && !is_merged() && !mirror.is_written(path, since) {
                 let live = mirror.nodes.get(path).map(|node| &node.content);
                 return Some(format!("{path} is {live:?} instead of {wanted:?}"));
             }

@@ -111,8 +111,8 @@ fn new_syncer_drives_and_waits_for_legacy_agents() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME (by a host or a manual edit)
       host old-1 at <first short> reports: it fails on purpose
-    hint: roll back to <first short>, which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
-    hint: if the commit contains the fix, deploy <third short>, which lifts ALL STOP: `treekeeper sync --revision <third short> --force`
+    hint: roll back to <first short>, which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force=stop`
+    hint: if the commit contains the fix, deploy <third short>, which lifts ALL STOP: `treekeeper sync --revision <third short> --force=stop`
     ");
     fixture.said(&["sync", "--force"]);
     let third = fixture.session().json("/hosts")["version"].clone();

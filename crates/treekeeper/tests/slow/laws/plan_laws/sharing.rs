@@ -57,8 +57,14 @@ fn play(seed: u64, repository: &Repository) -> usize {
         } else if let Some(wanted) = case.desired.get(path).filter(|_| is_changed(path)) {
             let found = cluster.properties(path);
             let is_unreadable = found.is_none() && after.contains_key(path);
+            // Under `keep`, only the keys that the commit changes must follow it.
+            let merged = earlier.and_then(|it| it.get(path)).zip(found.as_ref());
+            let is_merged = merged.is_some_and(|(old, found)| {
+                let mut keys = old.keys().chain(wanted.keys());
+                keys.all(|key| old.get(key) == wanted.get(key) || found.get(key) == wanted.get(key))
+            });
             assert!(
-                is_unreadable || found.as_ref() == Some(wanted),
+                is_unreadable || is_merged || found.as_ref() == Some(wanted),
                 "{path} is {found:?}; {context}"
             );
         } else if is_written && !is_changed(path) {

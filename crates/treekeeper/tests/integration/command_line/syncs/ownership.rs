@@ -21,13 +21,8 @@ fn syncing_a_different_path_requires_adopt() {
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read the files in production, but this sync would read the files in staging
-    The operation would also be blocked by:
-      - [TK1028] git and ZooKeeper differ at /app, and no deployed commit shows which side changed
-        /app, from ZooKeeper (-) to git (+):
-            ~ db = 'production' -> 'staging'
     hint: use the repository and the settings of the earlier syncs
-    hint: to keep the live value, copy it into the repository and commit; if an application writes the znode, add it to `ignore` in [ownership] instead
-    hint: or deploy <first short> with `--adopt --overwrite /app`, which takes over the cluster and overwrites the live values (with a backup)
+    hint: or deploy <first short> with `--adopt`, which takes over the cluster
     ");
     fixture.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
     fixture.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);

@@ -53,11 +53,13 @@ pub fn until(text: &str) -> Result<PauseEnd, Problem> {
     }
 
     // `18:00:00` could be a time of day or a duration.
-    let duration = parse(text).ok().filter(|_| !text.contains(':'));
-    duration.map(PauseEnd::after).ok_or_else(|| {
-        Problem::usage(format!("{} is not a valid time", quoted(text)))
-            .with_hint("specify a time with a time zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
-    })
+    let is_ambiguous = text.contains(':');
+    if !is_ambiguous && let Ok(duration) = parse(text) {
+        return Ok(PauseEnd::after(duration));
+    }
+
+    Err(Problem::usage(format!("{} is not a valid time", quoted(text)))
+        .with_hint("specify a time with a time zone, such as 2026-01-02T18:00Z, or a duration such as 2h"))
 }
 
 #[cfg(test)]

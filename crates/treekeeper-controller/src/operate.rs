@@ -77,8 +77,11 @@ async fn build_time(session: &impl ClusterClient) -> Result<Option<Timestamp>, P
         }
         _ => false,
     };
+    if !is_written_here {
+        return Ok(None);
+    }
 
-    let created = session.stat(OWN_PATH).await?.filter(|_| is_written_here);
+    let created = session.stat(OWN_PATH).await?;
     Ok(created.and_then(|stat| Timestamp::from_millisecond(stat.ctime_ms).ok()))
 }
 
@@ -115,7 +118,8 @@ async fn audit_allowances<S: Service>(service: &S, receipt: &Receipt, run: &Run<
         audit_event(
             service,
             run.connection.session(),
-            ("allow", &note),
+            "allow",
+            &note,
             &ended,
             "an [[allow]] entry",
         )
@@ -127,7 +131,8 @@ async fn audit_allowances<S: Service>(service: &S, receipt: &Receipt, run: &Run<
 pub(super) async fn audit_event(
     service: &impl Service,
     session: &impl ClusterClient,
-    (kind, description): (&str, &str),
+    kind: &str,
+    description: &str,
     ended: &Conclusion,
     subject: &str,
 ) {

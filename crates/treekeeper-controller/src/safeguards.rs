@@ -71,7 +71,8 @@ pub(super) async fn record(
             audit_event(
                 service,
                 session,
-                ("safeguards", &description),
+                "safeguards",
+                &description,
                 &ended,
                 "the dropped safeguards",
             )

@@ -40,17 +40,13 @@ pub async fn drop_owed(session: &impl ClusterClient, kept: &Safeguards) -> Resul
         // The ledger notes that the commit was not loaded, so that no rollback chooses it.
         ledger::update(session, |_, _| {}).await?;
         match stored.known_owed() {
-            Some(owed) => drop(
-                replace(
-                    session,
-                    &stored.records,
-                    Owed {
-                        steps: left,
-                        ..owed.clone()
-                    },
-                )
-                .await?,
-            ),
+            Some(owed) => {
+                let rest = Owed {
+                    steps: left,
+                    ..owed.clone()
+                };
+                replace(session, &stored.records, rest).await?;
+            }
             None => {
                 names.push("the owed steps".to_owned());
                 for path in &stored.records {

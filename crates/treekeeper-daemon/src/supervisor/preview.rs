@@ -377,7 +377,10 @@ impl Preview {
 
     /// Returns the plan, if the action itself would write it.
     fn written_plan(&self) -> Option<&MaskedPlan> {
-        self.plan().filter(|_| self.effect == Effect::Applied)
+        if self.effect != Effect::Applied {
+            return None;
+        }
+        self.plan()
     }
 
     /// Returns the commit of the plan.

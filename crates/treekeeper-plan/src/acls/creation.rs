@@ -235,10 +235,8 @@ impl AclCheck<'_> {
         verdict: &mut AclVerdict,
     ) -> Option<Arc<Acl>> {
         let known = self.creation.known;
-        let (earlier, usual) = (
-            earlier.completed(known),
-            usual.completed(known).naming_creator(self.creation.ours),
-        );
+        let earlier = earlier.completed(known);
+        let usual = usual.completed(known).naming_creator(self.creation.ours);
         if usual.beyond(&earlier).having(READ | ADMIN).0.is_empty() {
             return self.inheriting(change, &usual, verdict).or(Some(Arc::new(usual)));
         }

@@ -2,7 +2,7 @@
 
 use crate::support::fixture::Fixture;
 
-/// What a colleague may do between a screen and its command.
+/// The commands that another operator may run after a hint is printed and before it is followed.
 const EVENTS: [&str; 5] = [
     "stop",
     "pause --sync --until 1h",

@@ -129,10 +129,8 @@ fn errors_of_commits_and_hooks_quote_no_data() {
 
     fixture.commit_tree(&tree(&format!("{DATA}-vetoed")));
     wait_for_code(&address, "TK");
-    assert!(
-        fixture.run("sync").stderr.contains(DATA),
-        "the hook prints the data"
-    );
+    // The daemon holds the lock whenever it runs the hook again.
+    wait("the hook's output", || fixture.run("sync").stderr.contains(DATA));
     open_routes(&address);
     open_commands(&fixture, &address);
 

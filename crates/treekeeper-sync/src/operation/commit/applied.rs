@@ -19,6 +19,10 @@ pub(crate) async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, pro
     let Some(plan) = &progress.plan else { return };
     if matches!(reading.operation.goal, Goal::Edit(_)) {
         note_drift(plan, &reading.cluster, &mut run.receipt);
+    } else if let Some(origin) = reading.cluster.pause_origin() {
+        // The pause may be newer than the screen that has suggested this command.
+        let notice = format!("this has ended the pause of host deploys {origin}; `pause` sets it again");
+        run.receipt.notices.push(notice);
     }
 
     let paths: Vec<ZnodePath> = written(plan).into_keys().cloned().collect();

@@ -1,10 +1,13 @@
 //! A command that a screen prints lifts no kind of hold that the screen did not name, whatever happens before it runs.
 
 use crate::support::fixture::Fixture;
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::TestRunner;
 
-/// The commands that another operator may run after a hint is printed and before it is followed.
-const EVENTS: [&str; 5] = [
+/// The commands that other operators may run after a hint is printed and before it is followed.
+const EVENTS: [&str; 6] = [
     "stop",
+    "pause",
     "pause --sync --until 1h",
     "late host",
     "push",
@@ -31,6 +34,7 @@ fn holds(fixture: &Fixture) -> Vec<&'static str> {
             "automatic syncs",
             status.to_lowercase().contains("automatic syncs"),
         ),
+        ("host deploys", fixture.version() == false),
     ];
     all.into_iter()
         .filter(|(_, holds)| *holds)
@@ -38,7 +42,7 @@ fn holds(fixture: &Fixture) -> Vec<&'static str> {
         .collect()
 }
 
-/// Runs each command that `screen` prints in a situation, after each event.
+/// Runs each command that `screen` prints in a situation, after each event and a random second one.
 fn check(arrange: impl Fn(&Fixture), screen: &str) {
     let situation = || {
         let fixture = Fixture::new();
@@ -64,23 +68,37 @@ fn check(arrange: impl Fn(&Fixture), screen: &str) {
 
     let (_, text, commands) = situation();
     assert!(!commands.is_empty(), "{text}");
+    let mut runner = TestRunner::default();
     for (place, event) in (0..commands.len()).flat_map(|place| EVENTS.map(|event| (place, event))) {
         let (fixture, text, commands) = situation();
         let command = &commands[place];
+        let second = proptest::sample::select(&EVENTS[..])
+            .new_tree(&mut runner)
+            .unwrap()
+            .current();
         happen(&fixture, event);
+        if second != event {
+            happen(&fixture, second);
+        }
         let held = holds(&fixture);
         let workers = fixture.session().json("/app");
 
-        fixture.run(command);
-
-        let left = holds(&fixture);
-        let context = format!("`{command}` after {event}:\n{text}");
+        let result = fixture.run(command).stderr;
+        let mut left = holds(&fixture);
+        // A named commit passes a pause of the hosts, and then has to say so.
+        if result.contains("ended the pause of host deploys") {
+            left.push("host deploys");
+        }
+        let context = format!("`{command}` after {event} and {second}:\n{text}{result}");
         assert!(
             held.iter()
                 .all(|hold| left.contains(hold) || text.to_lowercase().contains(hold)),
             "{context}"
         );
-        let waits_for_hosts = event == "late host" && !text.contains("host") && !text.contains("stop");
+        let waits_for_hosts = event == "late host"
+            && !held.contains(&"host deploys")
+            && !text.contains("host")
+            && !text.contains("stop");
         assert!(
             !waits_for_hosts || fixture.session().json("/app") == workers,
             "{context}"
@@ -132,6 +150,24 @@ fn force_takes_only_its_causes() {
     fixture.run("sync --force=hosts --force=files,failed").expect(5);
     fixture.run("sync -fq").expect(0);
     assert_eq!(fixture.version(), next);
+}
+
+#[test]
+fn sync_that_ends_a_pause_of_the_hosts_names_it() {
+    let fixture = Fixture::new();
+    fixture.push(1);
+    fixture.run("sync").expect(0);
+    let next = fixture.push(2);
+    fixture.run("pause --reason drill").expect(0);
+
+    let said = fixture
+        .run(&format!("sync -q --revision {next}"))
+        .expect(0)
+        .stderr;
+    assert!(
+        said.contains("ended the pause of host deploys by") && said.contains("drill"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -129,14 +129,19 @@ fn blockers(
         let is_remote = target.branch.as_ref().is_some_and(|branch| !branch.is_of_clone);
         let deployed = deployed.clone();
         let target = target.revision.clone();
-        blockers.push(match *relation {
-            Relation::Diverged if is_followed => Blocker::Rewritten { deployed, target },
-            Relation::Unknown if is_followed && is_remote => Blocker::Rewritten { deployed, target },
-            relation => Blocker::History {
-                relation,
+        let is_unseen = *relation == Relation::Unknown && is_remote;
+        blockers.push(if is_followed && (is_unseen || *relation == Relation::Diverged) {
+            Blocker::Rewritten {
                 deployed,
                 target,
-            },
+                is_unseen,
+            }
+        } else {
+            Blocker::History {
+                relation: *relation,
+                deployed,
+                target,
+            }
         });
     }
 

@@ -65,7 +65,12 @@ pub enum Blocker {
     },
     /// The followed branch has diverged from the commit that was deployed from it.
     #[error("{}", self.phrase())]
-    Rewritten { deployed: Revision, target: Revision },
+    Rewritten {
+        deployed: Revision,
+        target: Revision,
+        /// Whether the mirror lacks the deployed commit, which may therefore never have been pushed.
+        is_unseen: bool,
+    },
     /// The tree was deployed from another repository.
     #[error(
         "this tree was deployed from another repository (root commit {recorded:.12}; this repository has \
@@ -277,8 +282,17 @@ impl Blocker {
                 deployed,
                 target,
             } => history(*relation, deployed, target),
-            Blocker::Rewritten { deployed, target } => phrase!(
-                "history was rewritten: {} does not descend from the deployed commit {}",
+            Blocker::Rewritten {
+                deployed,
+                target,
+                is_unseen,
+            } => phrase!(
+                "history was rewritten{}: {} does not descend from the deployed commit {}",
+                if *is_unseen {
+                    ", or the deployed commit was never pushed"
+                } else {
+                    ""
+                },
                 target,
                 deployed
             ),

@@ -236,6 +236,14 @@ fn clone_that_has_deployed_keeps_deploying_after_it_gets_a_remote() {
 }
 
 #[test]
+fn deployed_commit_that_was_never_pushed_is_not_only_blamed_on_a_force_push() {
+    let team = Team::new();
+    team.run("cd ann; tk sync; edit 3; treekeeper sync --url .");
+    let text = team.run("treekeeper plan --url ~/team.git --tree-directory ~/other-mirror");
+    assert!(text.contains("or the deployed commit was never pushed"), "{text}");
+}
+
+#[test]
 fn clone_without_a_remote_cannot_claim_a_cluster_of_an_earlier_release() {
     let team = Team::with_fork();
     team.0.forget_repository();

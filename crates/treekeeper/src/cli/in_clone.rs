@@ -23,6 +23,8 @@ pub enum Purpose {
     Status,
     /// Another report.
     Report,
+    /// The wait for a commit, which only a pushed one can end.
+    Wait,
     /// The plan of a sync.
     Plan,
     /// Work that also runs without the repository: the list of past deployments, a restore or an unpin.
@@ -118,8 +120,13 @@ pub fn locally_with_revision(
 
     // The first cluster is the selected one, if that has a repository.
     let first = &mut used[0].1;
+    let access = if purpose == Purpose::Wait {
+        Access::Deploy
+    } else {
+        purpose.access()
+    };
     let resolved =
-        revision.map(|named| block_on(async |cancel| first.revision(named, purpose.access(), &cancel).await));
+        revision.map(|named| block_on(async |cancel| first.revision(named, access, &cancel).await));
     let resolved = resolved.transpose()?;
     let repository = &used[0].1;
 
@@ -310,7 +317,9 @@ impl Purpose {
 
     fn access(self) -> Access {
         match self {
-            Purpose::Status | Purpose::Report | Purpose::Plan | Purpose::PlanOfCommit => Access::Read,
+            Purpose::Status | Purpose::Report | Purpose::Wait | Purpose::Plan | Purpose::PlanOfCommit => {
+                Access::Read
+            }
             Purpose::Optional | Purpose::PlanOfRollback | Purpose::Rollback => Access::Past,
             Purpose::Sync | Purpose::Write => Access::Deploy,
         }
@@ -354,7 +363,7 @@ fn announce(global: &Global, repository: &CloneRepository, purpose: Purpose) {
     }
     let is_named = match purpose {
         Purpose::Plan | Purpose::PlanOfCommit | Purpose::PlanOfRollback => true,
-        Purpose::Status | Purpose::Report | Purpose::Rollback => !repository.may_deploy(),
+        Purpose::Status | Purpose::Report | Purpose::Wait | Purpose::Rollback => !repository.may_deploy(),
         Purpose::Optional | Purpose::Sync | Purpose::Write => false,
     };
     if is_named && !global.quiet {

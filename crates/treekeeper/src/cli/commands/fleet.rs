@@ -55,8 +55,13 @@ pub struct FleetArgs {
 /// Prints the state of the fleet, or the progress of one commit.
 pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
     let named = options.commit.as_deref();
+    let purpose = if options.wait.is_some() {
+        Purpose::Wait
+    } else {
+        Purpose::Report
+    };
     let Completed { global, revision } =
-        in_clone::with_revision(global, &options.server, Clusters::All, Purpose::Report, named)?;
+        in_clone::with_revision(global, &options.server, Clusters::All, purpose, named)?;
     let global = &global;
     if let Some(revision) = &revision {
         return follow(global, options, revision);

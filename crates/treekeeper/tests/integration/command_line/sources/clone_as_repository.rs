@@ -371,7 +371,8 @@ fn clusters_of_stages_share_the_remote_of_the_clone() {
     let head = laptop.run_raw("git -C clone rev-parse --short=12 HEAD");
     for options in ["", "--url $ORIGIN"] {
         let text = laptop.run_raw(&format!("cd clone; {wait} {options}"));
-        assert!(text.contains(&head) && !text.ends_with("[0]"), "{text}");
+        assert!(text.contains(&head) && text.contains("not pushed"), "{text}");
+        assert!(!text.ends_with("[0]"), "{text}");
     }
 }
 

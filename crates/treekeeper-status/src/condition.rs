@@ -142,6 +142,16 @@ pub enum Condition {
     Standby,
 }
 
+impl Kind {
+    /// Returns whether the condition is a hold under which a daemon deploys no commit.
+    pub fn holds_syncs(self) -> bool {
+        matches!(
+            self,
+            Kind::Stopped | Kind::StopDue | Kind::Pinned | Kind::HostsPaused | Kind::SyncsPaused
+        )
+    }
+}
+
 /// A failed commit whose tree is live.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedTree {

@@ -299,15 +299,12 @@ impl Preview {
         let schedule = self.cluster.handle.schedule();
         let is_new =
             attempt.stays_at.or(attempt.commit).as_ref() != status.commit() || status.has(Kind::Applying);
-        let kinds: &[Kind] = if is_new {
-            &[Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused]
-        } else {
-            &[Kind::Stopped, Kind::HealingPaused]
-        };
-        let holds = after
-            .conditions
-            .iter()
-            .filter(|hold| kinds.contains(&hold.kind()));
+        let holds = after.conditions.iter().filter(|hold| match hold.kind() {
+            // The preview of a resume lists the stored stop among the holds that it lifts.
+            Kind::StopDue => action.kind() != ActionKind::Resume,
+            kind if is_new => kind.holds_syncs(),
+            kind => matches!(kind, Kind::Stopped | Kind::HealingPaused),
+        });
         let mut waits = Vec::from_iter(holds.map(Condition::message));
         if is_new && schedule.syncing == Syncing::Manual {
             waits.push("syncs are manual".into());

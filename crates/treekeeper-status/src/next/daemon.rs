@@ -8,15 +8,6 @@ use treekeeper_sync::remedies::SyncCommand;
 use crate::condition::{Condition, Kind, NoDaemon};
 use crate::observation::DaemonPresence;
 
-/// The holds under which a daemon deploys nothing.
-const HOLDS: [Kind; 5] = [
-    Kind::Stopped,
-    Kind::StopDue,
-    Kind::Pinned,
-    Kind::HostsPaused,
-    Kind::SyncsPaused,
-];
-
 /// Returns the sync of the deployed commit, which does the work that no daemon will do; `None` if one may run.
 pub(super) fn continuation(daemon: &NoDaemon, text: &str) -> Option<Step> {
     if daemon.presence == DaemonPresence::Unknown {
@@ -72,9 +63,7 @@ fn is_plain_sync(step: &Step) -> bool {
 
 /// Returns the step that starts the daemon, with the commit that it would deploy.
 pub(super) fn start(conditions: &[Condition]) -> Step {
-    let is_held = conditions
-        .iter()
-        .any(|condition| HOLDS.contains(&condition.kind()));
+    let is_held = conditions.iter().any(|condition| condition.kind().holds_syncs());
     match conditions.iter().find_map(coming_commit) {
         Some((text, commit)) if !is_held => Step::new(StepKind::Decide, text).of(commit),
         _ => Step::new(StepKind::Decide, "start the daemon"),

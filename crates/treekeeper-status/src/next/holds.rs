@@ -70,6 +70,11 @@ impl Situation<'_> {
         }
 
         let mut step = safe_steps::unpin();
+        if self.has(Kind::Released) {
+            step.consequences = vec![format!("lets the next sync deploy {}", self.commit_to_deploy())];
+        } else if self.has(Kind::HeldBack) {
+            step.consequences = vec!["lets a sync deploy the next commit that the stage admits".to_owned()];
+        }
         if self.is_commit_cleared() || self.has(Kind::Reverted) {
             step.text = "remove the pin".to_owned();
         }
@@ -96,9 +101,7 @@ impl Situation<'_> {
 
     /// Returns the review of a commit that a hold keeps back after a rollback. It may only add to the failed change.
     pub(super) fn review_of_fix(&self) -> Option<Step> {
-        let is_held = [Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused]
-            .into_iter()
-            .any(|kind| self.has(kind));
+        let is_held = self.conditions.iter().any(|it| it.kind().holds_syncs());
         (is_held && !self.has(Kind::Refused) && !self.has(Kind::Reverted)).then(check_for_relapse)
     }
 

@@ -81,7 +81,7 @@ pub fn after_plan(receipt: &Receipt, conditions: &[Condition]) -> Vec<Step> {
 
 impl Situation<'_> {
     /// Names the commit that a plain sync deploys. A stage may release one that is older than the newest.
-    fn commit_to_deploy(&self) -> String {
+    pub(super) fn commit_to_deploy(&self) -> String {
         let released = self.conditions.iter().find_map(|condition| match condition {
             Condition::Released(commit) => Some(format!("{commit:.12}")),
             _ => None,

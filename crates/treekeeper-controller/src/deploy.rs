@@ -42,13 +42,9 @@ pub async fn sync<S: Service>(
     } = Box::pin(admit(service, request, trigger, run)).await?;
     if request.intent == Intent::Rollback {
         let mut receipt = Box::pin(roll_back(service, request, &clearance, run)).await;
-        receipt
-            .warnings
-            .extend(idle_rollback_warning(&receipt, &clearance.gates.history));
+        receipt.warn_all(idle_rollback_warning(&receipt, &clearance.gates.history));
         if matches!(receipt.outcome, Outcome::Applied | Outcome::Planned) {
-            receipt
-                .warnings
-                .extend(safeguards::unapplied(&records, &rules.safeguards));
+            receipt.warn_all(safeguards::unapplied(&records, &rules.safeguards));
         }
         return Ok(receipt);
     }
@@ -57,8 +53,8 @@ pub async fn sync<S: Service>(
     // The cluster then records the safeguards of this configuration.
     let mut receipt = Box::pin(drive(service, request, trigger, (&clearance, &records), run)).await;
     receipt.has_verdicts = rules.has_verdicts(&records);
-    if let Some((former, branch)) = &receipt.branch_change {
-        receipt.warnings.push(remedies::new_branch(former, branch));
+    if let Some((former, branch)) = &receipt.fetched.branch_change {
+        receipt.warn_once(remedies::new_branch(former, branch));
     }
 
     if request.overrides.prune_roots
@@ -67,7 +63,7 @@ pub async fn sync<S: Service>(
             .iter()
             .find(|it| it.code() == Code::PINNED)
     {
-        receipt.warnings.push(remedies::pruning_under_pin(&pin.commit));
+        receipt.warn_once(remedies::pruning_under_pin(&pin.commit));
     }
 
     let session = run.connection.session();
@@ -104,9 +100,7 @@ pub async fn sync<S: Service>(
     {
         let session = run.connection.session();
         if let Err(why) = note_files(session, &stage.cluster, trigger, &clearance, &receipt).await {
-            receipt
-                .warnings
-                .push(format!("cannot record the commit's failure: {why}"));
+            receipt.warn_once(format!("cannot record the commit's failure: {why}"));
         }
         if receipt.writes.transactions == 0
             && let Some(facts) = &facts
@@ -191,7 +185,7 @@ async fn roll_back<S: Service>(
     let (mut receipt, verdicts) = join(operate(service, task, Backlog::Run, run), verdicts).await;
     // A preview lists the blockers that would refuse its rollback, whose options can override most of them.
     let is_final = |blocker: &Blocker| remedies::overrides_of(&blocker.lift(), Deployer::Rollback).is_empty();
-    let would_be_refused = receipt.removes_added_roots && receipt.blockers.iter().any(is_final);
+    let would_be_refused = receipt.checks.removes_added_roots && receipt.blockers.iter().any(is_final);
     if would_be_refused || receipt.may_work_without_removals() {
         let mut clearance = clearance.clone();
         clearance.gates.is_reviewed = matches!(receipt.outcome, Outcome::Failed(_));
@@ -211,10 +205,10 @@ async fn roll_back<S: Service>(
         let on_hosts = has_failed.then(|| format!("{commit:.12} failed on the hosts of this cluster"));
         verdicts.failure_warning(commit).or(on_hosts)
     });
-    receipt.warnings.extend(warning);
+    receipt.warn_all(warning);
     for member in &verdicts.members {
         if let Some(Unavailable::Unreadable(why)) = &member.unavailable {
-            receipt.warnings.push(format!(
+            receipt.warn_once(format!(
                 "cannot determine whether the target failed in {}: {why}",
                 member.name
             ));

@@ -51,9 +51,7 @@ pub async fn run<S: Service>(
     if is_untouched
         && let Err(problem) = pauses::update(run.connection.session(), |pauses| pauses.without(&pause)).await
     {
-        receipt
-            .warnings
-            .push(format!("self-healing remains paused for an hour: {problem}"));
+        receipt.warn_once(format!("self-healing remains paused for an hour: {problem}"));
     }
 
     let text = format!(

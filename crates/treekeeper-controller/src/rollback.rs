@@ -3,7 +3,7 @@
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{Intent, Problem, Revision, counted, history as ring, printable};
+use treekeeper_model::{Intent, Phrase, Problem, Revision, counted, history as ring, printable};
 use treekeeper_sync::action::RollbackBody;
 use treekeeper_sync::operation::{Depth, Receipt};
 
@@ -71,7 +71,9 @@ pub async fn run<S: Service>(
     };
 
     let mut receipt = Box::pin(deploy::sync(service, &request, trigger, run)).await?;
-    receipt.warnings.splice(..0, warnings);
+    receipt
+        .warnings
+        .splice(..0, warnings.into_iter().map(Phrase::from));
     Ok(receipt)
 }
 

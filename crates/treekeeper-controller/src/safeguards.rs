@@ -89,7 +89,7 @@ pub(super) async fn record(
     };
     match written.await {
         Ok(notices) => receipt.notices.extend(notices),
-        Err(why) => receipt.warnings.push(format!(
+        Err(why) => receipt.warn_once(format!(
             "cannot record the safeguards, so other machines may sync without them: {why}"
         )),
     }

@@ -2,7 +2,7 @@
 //! the outcome.
 
 use treekeeper_model::backup::BACKUPS_PATH;
-use treekeeper_model::{SharedBytes, ZnodePath};
+use treekeeper_model::{Phrase, SharedBytes, ZnodePath};
 use treekeeper_plan::{Change, Plan};
 use treekeeper_session::{self as zk, Session};
 use treekeeper_sync::gate::Blocker;
@@ -57,7 +57,7 @@ pub(super) async fn check_backup_access(session: &Session, receipt: &mut Receipt
     match refusing.filter(|_| is_syncer) {
         Some(Mode::Plan) => receipt.blockers.push(blocker),
         Some(Mode::DryRun | Mode::Apply) => receipt.outcome = Outcome::Refused(vec![blocker]),
-        None => receipt.warnings.extend(backup.warning()),
+        None => receipt.warnings.extend(backup.warning().map(Phrase::from)),
     }
 }
 

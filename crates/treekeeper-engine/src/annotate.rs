@@ -44,7 +44,7 @@ pub(super) fn annotate(receipt: &mut Receipt, source: &mut RepositorySource, rul
     if is_change_with_mounts(receipt) {
         let added = added_files(receipt, &revision, mirror);
         let warning = unmounted_warning(&receipt.files.mounts, added.iter().map(String::as_str));
-        receipt.warnings.extend(warning);
+        receipt.warn_all(warning);
     }
 }
 

@@ -243,7 +243,7 @@ impl Driver<'_> {
             Outcome::Applied => {
                 // The last transaction has deleted the lock candidates.
                 self.connection.lock.candidates.clear();
-                receipt.restricted = std::mem::take(&mut self.restricted);
+                receipt.writes.restricted = std::mem::take(&mut self.restricted);
             }
             // Servers that were restored from a backup may bring a candidate back. Closing its session removes it.
             Outcome::LockHeld(ref held) if held.is_held_by(self.connection.session.id()) => {
@@ -251,7 +251,11 @@ impl Driver<'_> {
             }
             // Record when hosts were first found missing, which their own agents cannot do.
             Outcome::Refused(_) => {
-                note_missed(&self.connection.session, std::mem::take(&mut receipt.missed)).await
+                note_missed(
+                    &self.connection.session,
+                    std::mem::take(&mut receipt.gates.missed),
+                )
+                .await
             }
             Outcome::Failed(ref failure) if failure.kind == FailureKind::ConnectionBreaks => {
                 self.connection.must_close = true;
@@ -262,7 +266,7 @@ impl Driver<'_> {
             }
             Outcome::Planned if !self.cancel.is_cancelled() => {
                 // A preview lists the new znodes that would not be open to every client.
-                receipt.restricted = restricted(&self.connection.session, receipt).await;
+                receipt.writes.restricted = restricted(&self.connection.session, receipt).await;
                 check_backup_access(&self.connection.session, receipt, refusing).await;
             }
             _ => {}
@@ -274,7 +278,7 @@ impl Driver<'_> {
         let Some(git) = &mut self.git else {
             return;
         };
-        if let (Some(branch), Some(commit)) = (receipt.branch.clone(), receipt.revision.clone()) {
+        if let (Some(branch), Some(commit)) = (receipt.fetched.branch.clone(), receipt.revision.clone()) {
             let deployed = receipt
                 .before
                 .from
@@ -283,11 +287,11 @@ impl Driver<'_> {
                 .unwrap_or(commit);
             let note = git.run(move |source| source.unfollowed_note(&branch, &deployed));
             if let Some(Ok(note)) = self.cancel.run_until_cancelled(note).await {
-                receipt.unfollowed = note;
+                receipt.fetched.unfollowed = note;
             }
         }
 
-        if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.branch.clone()) {
+        if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.fetched.branch.clone()) {
             let commit = receipt.revision.clone();
             let following = git.run(move |source| {
                 source.follow(&branch)?;
@@ -298,7 +302,7 @@ impl Driver<'_> {
             if let Ok(subject) = following.await
                 && self.connection.diff_cache.is_none()
             {
-                receipt.subject = subject;
+                receipt.fetched.subject = subject;
             }
         }
 

@@ -34,7 +34,7 @@ pub(super) async fn check_largest_write(session: &Session, bytes: usize) -> Resu
 
 /// Returns the cause of repeated connection losses, if it is the size of the plan's transactions.
 pub(super) async fn dropped(session: &Session, receipt: &Receipt) -> Option<Failure> {
-    let bytes = receipt.batches.iter().map(|batch| batch.bytes).max()?;
+    let bytes = receipt.writes.batches.iter().map(|batch| batch.bytes).max()?;
     let is_taken = zk::accepts_request_size(session, bytes).await.unwrap_or(true);
     (!is_taken).then(|| too_large(bytes))
 }

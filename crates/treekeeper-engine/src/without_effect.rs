@@ -83,7 +83,7 @@ pub(super) fn name_files(
     ];
     let note = sentence(&unread, "the cluster does not read");
     receipt.without_effect = warnings.iter().chain([&note]).flatten().cloned().collect();
-    receipt.warnings.extend(warnings.into_iter().flatten());
+    receipt.warn_all(warnings.into_iter().flatten());
     receipt.notes.extend(note);
     Ok(())
 }

@@ -64,11 +64,16 @@ pub fn describe(receipt: &Receipt, text: &mut String) -> Ending {
     });
     if let Some(shown) = &receipt.plan {
         let mut out = String::new();
-        let _ = plan::display::write_plan(&mut out, shown, &receipt.batches, &DisplayOptions::default());
+        let _ = plan::display::write_plan(
+            &mut out,
+            shown,
+            &receipt.writes.batches,
+            &DisplayOptions::default(),
+        );
         let _ = plan::json::write_plan(
             &mut out,
             shown,
-            &receipt.batches,
+            &receipt.writes.batches,
             Secrets::Masked(SecretNames::built_in()),
         );
         text.push_str(&out);

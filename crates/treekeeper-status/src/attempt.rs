@@ -21,15 +21,15 @@ pub struct Attempt {
     /// The deployed commit, if it has the same tree and stays.
     pub stays_at: Option<Revision>,
     pub branch: Option<String>,
-    /// See [`Receipt::unfollowed`].
+    /// See [`CommitOrigin::unfollowed`](treekeeper_sync::operation::CommitOrigin::unfollowed).
     pub unfollowed: Option<String>,
-    /// See [`Receipt::is_of_other_branch`].
+    /// See [`CommitOrigin::is_of_other_branch`](treekeeper_sync::operation::CommitOrigin::is_of_other_branch).
     pub is_of_other_branch: bool,
     /// The command with the operator's own options.
     pub requested: Option<SyncCommand>,
     /// All blockers if `plan` is known, and otherwise the first ones.
     pub blockers: Vec<Blocker>,
-    /// See [`Receipt::asked`].
+    /// See [`Gates::asked`](treekeeper_sync::operation::Gates::asked).
     pub asked: Arc<Asked>,
     pub plan: Option<PlanFacts>,
     /// The messages about the blockers or the error, and their codes.
@@ -64,12 +64,12 @@ impl Attempt {
             outcome: reasons::word(&receipt.outcome),
             commit: receipt.revision.clone(),
             stays_at: receipt.stays_at.clone(),
-            branch: receipt.branch.clone(),
-            unfollowed: receipt.unfollowed.clone(),
-            is_of_other_branch: receipt.is_of_other_branch,
+            branch: receipt.fetched.branch.clone(),
+            unfollowed: receipt.fetched.unfollowed.clone(),
+            is_of_other_branch: receipt.fetched.is_of_other_branch,
             requested: SyncCommand::of(receipt, command),
             blockers: receipt.found_blockers().to_vec(),
-            asked: Arc::clone(&receipt.asked),
+            asked: Arc::clone(&receipt.gates.asked),
             plan: PlanFacts::of(receipt),
             reasons: reasons::sentences(receipt),
             codes: reasons::codes(receipt),
@@ -147,7 +147,11 @@ impl PlanFacts {
                 .acceptable_allowances()
                 .iter()
                 .any(|entry| entry.kind() != AllowKind::Prune),
-            has_index_findings: receipt.schema_findings.iter().any(|finding| !finding.is_note()),
+            has_index_findings: receipt
+                .checks
+                .schema_findings
+                .iter()
+                .any(|finding| !finding.is_note()),
             destroys_other_data,
             spares_drift: is_of_commit && !destroys_other_data && plan.acls.changes.is_empty(),
         })

@@ -80,7 +80,7 @@ impl Syncer {
         if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
             let warning = memory.note_generation(generation, origin);
             if !receipt.is_rewind_reported {
-                receipt.warnings.extend(warning);
+                receipt.warn_all(warning);
             }
         }
         // A restore that loses only this write must be noticed too.

@@ -217,7 +217,7 @@ pub(crate) async fn pause_warning(connection: &Connection) -> Option<Line> {
     } else {
         return None;
     };
-    Some(Line::Warning(text.to_owned()))
+    Some(Line::Warning(text.to_owned().into()))
 }
 
 /// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.

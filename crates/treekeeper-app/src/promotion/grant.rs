@@ -237,7 +237,7 @@ pub async fn store_decision(
     let mut lines = vec![Line::Problem {
         word: Word::Error,
         code: None,
-        text,
+        text: text.into(),
     }];
     lines.extend(failures.iter().map(|failure| Line::Text(format!("  {failure}"))));
     lines.push(Line::hint(
@@ -320,7 +320,7 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
         CommitAction::Reject => "Rejected",
         CommitAction::Retry => "Retrying",
     };
-    let mut lines: Vec<Line> = warnings(request, facts).into_iter().map(Line::Warning).collect();
+    let mut lines: Vec<Line> = warnings(request, facts).into_iter().map(Line::warning).collect();
     lines.extend(reindex_note(request, facts).map(|note| Line::Text(format!("note: {note}"))));
     lines.push(Line::Text(format!("{verb} {}.", subject(request, facts))));
     if request.action != CommitAction::Retry {

@@ -302,13 +302,12 @@ fn rejected(verdict: &Verdict) -> Conclusion {
         verdict.sentence().into(),
     );
     if verdict.still_unhealthy.is_some() {
-        ended.lines.push(Line::Warning(
-            "the service has not recovered: it may keep using the failed value until it is restarted"
-                .to_owned(),
+        ended.lines.push(Line::warning(
+            "the service has not recovered: it may keep using the failed value until it is restarted",
         ));
     } else if verdict.is_rechecking() {
-        ended.lines.push(Line::Warning(
-            "the recovery after the rollback is not confirmed yet".to_owned(),
+        ended.lines.push(Line::warning(
+            "the recovery after the rollback is not confirmed yet",
         ));
     } else if verdict.has_recovered() {
         ended.lines.push(Line::Note(
@@ -324,7 +323,7 @@ fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
         vec![Line::Problem {
             word: Word::Error,
             code: Some(code),
-            text,
+            text: text.into(),
         }],
     )
 }
@@ -337,9 +336,8 @@ pub(crate) fn needs_next_steps(ended: &Conclusion) -> bool {
 /// Adds the stop that a failure has caused, and the next steps.
 pub(crate) fn add_next_steps(ended: &mut Conclusion, is_stopped: bool, steps: impl Iterator<Item = Phrase>) {
     if ended.exit == Exit::Unhealthy && is_stopped {
-        ended.lines.push(Line::Warning(
-            "the cluster is stopped (ALL STOP) and does not deploy new commits until it is resumed"
-                .to_owned(),
+        ended.lines.push(Line::warning(
+            "the cluster is stopped (ALL STOP) and does not deploy new commits until it is resumed",
         ));
     }
     ended.lines.extend(steps.map(Line::Hint));

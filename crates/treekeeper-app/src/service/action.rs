@@ -320,7 +320,7 @@ impl ClusterService {
         {
             let warning =
                 format!("the action succeeded but could not be recorded in the audit log: {problem}");
-            performed.conclusion.lines.push(Line::Warning(warning));
+            performed.conclusion.lines.push(Line::Warning(warning.into()));
         }
 
         connection.close().await;
@@ -520,7 +520,7 @@ impl ClusterService {
         let next_steps = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.connection).await),
-                Ending::Unpinned { pin: Some(_), .. } => Vec::from_iter(relapse.map(Line::Warning)),
+                Ending::Unpinned { pin: Some(_), .. } => Vec::from_iter(relapse.map(Line::warning)),
                 Ending::Paused => Vec::from_iter(intervene::pause_warning(run.connection).await),
                 Ending::Refused(Refusal::Running(_)) => {
                     // The cluster is not stopped, so the operator may have meant to end a pause.

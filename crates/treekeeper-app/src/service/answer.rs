@@ -242,7 +242,7 @@ impl Answer {
                 problem,
                 ..
             }) => {
-                output.heading = warnings.iter().cloned().map(Line::Warning).collect();
+                output.heading = warnings.iter().cloned().map(Line::warning).collect();
                 output
                     .messages
                     .extend(problem.iter().flat_map(|problem| Conclusion::from(problem).lines));
@@ -262,7 +262,7 @@ impl Answer {
                 if is_text && log.entries.is_empty() {
                     output.messages = empty("No actions recorded yet.");
                 }
-                output.messages.extend(log.fault().map(Line::Warning));
+                output.messages.extend(log.fault().map(Line::warning));
             }
             _ => {}
         }

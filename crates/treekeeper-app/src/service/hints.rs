@@ -138,7 +138,7 @@ impl ClusterService {
 
     /// Adds the step after a plan without blockers, unless it is of a commit under review.
     async fn add_steps_of_plan(&self, receipt: &mut Receipt, run: &mut Run<'_>) {
-        if receipt.guidance.requested.revision.is_some() || receipt.is_of_other_branch {
+        if receipt.guidance.requested.revision.is_some() || receipt.fetched.is_of_other_branch {
             return;
         }
         if needs_another_commit(&receipt.outcome) {

@@ -316,10 +316,11 @@ impl ClusterService {
         {
             *reading = later;
         }
+        let warnings = receipt.all_warnings().into_iter().map(String::from).collect();
         match Compared::of(reading.cluster()) {
             Ok(_) if receipt.is_overtaken => Some((Drift::Unknown(UnknownDrift::overtaken()), Vec::new())),
-            Ok(deployed) => Some((Drift::measured_from(&deployed, &receipt)?, receipt.all_warnings())),
-            Err(reason) => Some((Drift::Unknown(reason), receipt.all_warnings())),
+            Ok(deployed) => Some((Drift::measured_from(&deployed, &receipt)?, warnings)),
+            Err(reason) => Some((Drift::Unknown(reason), warnings)),
         }
     }
 

@@ -46,7 +46,7 @@ impl ClusterService {
             print_event,
         );
         let commits = repository.commits(receipt.revision.as_ref().map(Revision::as_str));
-        receipt.subject = commits.into_values().next().map(|commit| commit.subject);
+        receipt.fetched.subject = commits.into_values().next().map(|commit| commit.subject);
         receipt.guidance.requested.revision.clone_from(&preview.revision);
         receipt.guidance.requested.overrides = preview.overrides.clone();
 
@@ -72,9 +72,9 @@ impl ClusterService {
             bump: syncer.policy.bump,
             on_drift: syncer
                 .policy
-                .on_drift(&request, plan.unmasked().repository_on_drift),
+                .on_drift(&request, plan.unmasked().checks.repository_on_drift),
             prune_roots: syncer.policy.with_configured(&request.overrides).prune_roots,
-            only_prunes: plan.unmasked().only_prunes,
+            only_prunes: plan.unmasked().checks.only_prunes,
         };
         if plan.is_made() {
             plan_file::write(file, plan.unmasked(), syncer, options, Timestamp::now())?;

@@ -12,7 +12,7 @@ use treekeeper_controller::store::records;
 use treekeeper_controller::{Service, deploy, rollback};
 use treekeeper_engine::{self as engine, Updates};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Failure, Intent, Problem, Revision, ZnodePath};
+use treekeeper_model::{Failure, Intent, Phrase, Problem, Revision, ZnodePath};
 use treekeeper_promotion::CommitAction;
 use treekeeper_report::history::Commits;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
@@ -296,7 +296,7 @@ impl ClusterService {
         // Only a daemon's answer names the file, the line and the commit behind each change.
         let mut source_lines = SourceLines::new();
         if self.is_daemon {
-            receipt.zxid = run.connection.zxid();
+            receipt.writes.zxid = run.connection.zxid();
             let repository = self.repository()?.clone();
             let rules = self.syncer()?.policy.rules.clone();
             (source_lines, receipt) =
@@ -393,10 +393,10 @@ impl ClusterService {
     }
 
     pub(super) async fn add_subject(&self, receipt: &mut Receipt) {
-        if receipt.subject.is_none()
+        if receipt.fetched.subject.is_none()
             && let Some(commit) = &receipt.revision
         {
-            receipt.subject = self
+            receipt.fetched.subject = self
                 .subjects(vec![commit.to_string()])
                 .await
                 .0
@@ -475,7 +475,9 @@ impl ClusterService {
         let plan = async |run: &mut Run<'_>| Box::pin(deploy::sync(self, &request, &trigger, run)).await;
         // With `--adopt`, the plan runs on another session.
         let mut receipt = self.adopting(overrides, run, plan).await?;
-        receipt.warnings.splice(..0, warnings);
+        receipt
+            .warnings
+            .splice(..0, warnings.into_iter().map(Phrase::from));
 
         // Hints repeat the operator's command with the options that would override its blockers.
         let (command, revision) = match preview {

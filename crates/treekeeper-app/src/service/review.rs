@@ -94,7 +94,7 @@ impl ClusterService {
             }
             _ => {}
         }
-        receipt.warnings.extend(encrypted_changes.iter().map(|file| {
+        receipt.warn_all(encrypted_changes.iter().map(|file| {
             format!(
                 "encrypted, not compared: {} differs from the base [{}]",
                 printable(file),
@@ -104,13 +104,13 @@ impl ClusterService {
         let edited = edited_schemas(&mut source, [&base, &head], &settings.read_limits())?;
         if let Some(plan) = &receipt.plan {
             let uncompared = solr::uncompared_schemas(plan, &receipt.files.mounts, &edited);
-            receipt.warnings.extend(uncompared);
+            receipt.warn_all(uncompared);
         }
         if commits.is_own_base() {
-            receipt.warnings.push(OWN_BASE.to_owned());
+            receipt.warn_once(OWN_BASE.to_owned());
         }
         if !moved_from.is_empty() {
-            receipt.warnings.push(format!(
+            receipt.warn_once(format!(
                 "every znode counts as new, because the base lacks this path; it has files in {}",
                 printable(&listed(&moved_from, NAMED_MAX))
             ));
@@ -170,7 +170,7 @@ fn without_plan(planned: Receipt, fault: &str) -> Receipt {
         format!("the files are valid, but cannot be compared with those of the base, which are not: {fault}");
     Receipt {
         outcome: Outcome::Planned,
-        warnings: [vec![warning], planned.all_warnings()].concat(),
+        warnings: [vec![warning.into()], planned.all_warnings()].concat(),
         secrets: planned.secrets,
         ..Receipt::default()
     }

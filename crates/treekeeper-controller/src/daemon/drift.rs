@@ -125,7 +125,7 @@ impl<P: Process> Daemon<P> {
 
     /// Returns the scope in which the measured drift may be reverted, and warns if `on_drift` forbids healing.
     fn bounds(&mut self, healing: HealMode, measured: &Receipt, drift: &Drift) -> Option<HealScope> {
-        let mode = self.service.on_drift(measured.repository_on_drift);
+        let mode = self.service.on_drift(measured.checks.repository_on_drift);
         let is_withheld = matches!(healing, HealMode::Automatic(_)) && mode == OnDrift::NeverOverwrite;
         let was_withheld =
             std::mem::replace(&mut self.known.is_heal_withheld, is_withheld && drift.is_found());

@@ -53,7 +53,7 @@ impl<S: Service> Steps<'_, S> {
                 FollowUpEnd::Owed(format!("a reload may be owed: {}", problem.message()))
             });
             if let Err(problem) = Box::pin(self.after_reloads(receipt)).await {
-                receipt.warnings.push(format!(
+                receipt.warn_once(format!(
                     "cannot check for skipped replicas and reindexes: {}",
                     problem.message()
                 ));
@@ -74,9 +74,7 @@ impl<S: Service> Steps<'_, S> {
             let ran = self.service.run_optional(receipt).await;
             if let Err(problem) = results::log_optional(self.session, receipt, &ran).await {
                 let why = problem.message();
-                receipt
-                    .warnings
-                    .push(format!("cannot record the result of [[after_sync]]: {why}"));
+                receipt.warn_once(format!("cannot record the result of [[after_sync]]: {why}"));
             }
         }
     }

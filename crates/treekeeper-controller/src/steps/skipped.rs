@@ -61,7 +61,7 @@ impl<S: Service> Steps<'_, S> {
             return Ok(());
         }
         receipt.follow_up.reloaded.extend(result.reloaded);
-        receipt.warnings.extend(
+        receipt.warn_all(
             result
                 .failure
                 .iter()

@@ -160,9 +160,7 @@ impl<'a, S: Service> Watch<'a, S> {
         }
         if let Err(problem) = self.respond_to(connection, receipt).await {
             let why = problem.message();
-            receipt
-                .warnings
-                .push(format!("cannot complete the verdict until the next sync: {why}"));
+            receipt.warn_once(format!("cannot complete the verdict until the next sync: {why}"));
         }
     }
 

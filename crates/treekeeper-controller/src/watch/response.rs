@@ -83,6 +83,7 @@ impl<S: Service> Watch<'_, S> {
             .filter(|reload| reload.never_loaded)
         {
             receipt
+                .checks
                 .schema_findings
                 .retain(|finding| finding.configset != reload.configset.as_str());
         }
@@ -166,7 +167,7 @@ impl<S: Service> Watch<'_, S> {
             warnings.push("a gate blocked restoring the znodes from the failed commit's backup".to_owned());
             receipt = attempt(Vec::new(), Vec::new()).await;
         }
-        receipt.warnings.extend(warnings);
+        receipt.warn_all(warnings);
         receipt
     }
 

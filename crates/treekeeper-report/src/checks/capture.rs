@@ -194,7 +194,7 @@ impl CaptureReport {
             .chain(ignored)
             .chain(skipped)
             .chain(owned)
-            .map(Line::Warning)
+            .map(Line::warning)
             .collect()
     }
 }

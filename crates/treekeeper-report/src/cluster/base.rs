@@ -56,8 +56,8 @@ impl ReviewedCommits {
     /// Replaces the copies in a receipt by the commits that they stand for.
     pub fn rename(&self, receipt: &mut Receipt) {
         receipt.revision = Some(self.head.clone());
-        receipt.subject.clone_from(&self.subject);
-        receipt.branch = None;
+        receipt.fetched.subject.clone_from(&self.subject);
+        receipt.fetched.branch = None;
         if let Outcome::Failed(failure) = &mut receipt.outcome {
             failure.message = self.with_real_ids(&failure.message);
         }

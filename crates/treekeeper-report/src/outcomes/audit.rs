@@ -161,7 +161,7 @@ impl AuditEntry {
             Line::Problem {
                 word: Word::Error,
                 code: Some(Code::OUTCOME_UNKNOWN),
-                text: text.to_owned(),
+                text: text.to_owned().into(),
             },
             Line::hint("check `treekeeper status` and `treekeeper history`"),
         ];
@@ -311,14 +311,14 @@ impl Message {
             "error" => Line::Problem {
                 word: Word::Error,
                 code,
-                text,
+                text: text.into(),
             },
             "refused" => Line::Problem {
                 word: Word::Refused,
                 code,
-                text,
+                text: text.into(),
             },
-            "warning" => Line::Warning(text),
+            "warning" => Line::Warning(text.into()),
             "hint" => Line::Hint(Phrase::restored(&text, &self.commands, &[])),
             _ if self.commands.is_empty() => Line::Text(text),
             _ => Line::Note(Phrase::restored(&text, &self.commands, &[])),

@@ -87,7 +87,7 @@ pub fn refused(refusal: &Refusal, command: Command) -> Vec<Line> {
         Line::Problem {
             word: Word::Error,
             code: Some(Refusal::CODE),
-            text: refusal.message(),
+            text: refusal.message().into(),
         },
         Line::Hint(sentence(&refusal.remedy(), command)),
     ]

@@ -123,23 +123,24 @@ impl Ending {
             warnings: receipt
                 .all_warnings()
                 .into_iter()
+                .map(String::from)
                 .chain(receipt.notes.clone())
                 .chain(follow_up::manual_reloads(receipt))
                 .chain(receipt.all_notices())
-                .chain(receipt.unfollowed.clone())
+                .chain(receipt.fetched.unfollowed.clone())
                 .collect(),
-            reloads: receipt.reloads.clone(),
-            schema_findings: receipt.schema_findings.clone(),
+            reloads: receipt.checks.reloads.clone(),
+            schema_findings: receipt.checks.schema_findings.clone(),
             reloaded: receipt.follow_up.reloaded.clone(),
             rolled_back_to: receipt
                 .follow_up
                 .rollback
                 .as_ref()
                 .and_then(|it| it.revision.clone()),
-            restricted: receipt.restricted.clone(),
+            restricted: receipt.writes.restricted.clone(),
             backup: receipt.backup.clone(),
             commit: receipt.revision.clone(),
-            branch: receipt.branch.clone(),
+            branch: receipt.fetched.branch.clone(),
             stays_at: receipt.stays_at.clone(),
             check: receipt.preview.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {
@@ -156,7 +157,7 @@ impl Ending {
             // The zxid dates the tree that was planned, which an applied plan has changed since.
             zxid: match receipt.outcome {
                 Outcome::Applied => None,
-                _ => receipt.zxid.map(|zxid| zxid.0),
+                _ => receipt.writes.zxid.map(|zxid| zxid.0),
             },
         }
     }
@@ -193,9 +194,9 @@ pub fn ended(receipt: &Receipt) -> reconciler::Ending {
 
 /// Returns the messages about an operation's outcome, worded for `command`.
 pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
-    let mut lines: Vec<Line> = receipt.all_warnings().into_iter().map(Line::Warning).collect();
+    let mut lines: Vec<Line> = receipt.all_warnings().into_iter().map(Line::warning).collect();
     if matches!(receipt.outcome, Outcome::Planned) {
-        lines.extend(follow_up::manual_reloads(receipt).map(Line::Warning));
+        lines.extend(follow_up::manual_reloads(receipt).map(Line::warning));
     }
     lines.extend(
         receipt
@@ -204,7 +205,7 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     );
     // A daemon logs this note once, and not with each outcome.
     if command != Command::Serve {
-        lines.extend(receipt.unfollowed.clone().map(Line::Warning));
+        lines.extend(receipt.fetched.unfollowed.clone().map(Line::warning));
     }
     lines.extend(backup(receipt));
     lines.extend(match &receipt.outcome {

@@ -21,6 +21,7 @@ pub(crate) fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> 
         "; set `url` in [solr] to enable automatic reloads"
     };
     let manual = receipt
+        .checks
         .reloads
         .iter()
         .filter(|it| !it.automatic && receipt.outcome.is_success());
@@ -40,7 +41,7 @@ pub fn planned_reloads(reloads: &[NeededReload]) -> Option<String> {
 
 /// Returns what an automatic rollback has left or overwritten.
 pub fn of_rollback(rollback: &Receipt) -> Vec<Line> {
-    let warnings = rollback.all_warnings().into_iter().map(Line::Warning);
+    let warnings = rollback.all_warnings().into_iter().map(Line::warning);
     warnings.chain(crate::cluster::backup::backup(rollback)).collect()
 }
 
@@ -56,9 +57,11 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         (Some((_, code, why)), _) => lines.push(Line::Problem {
             word: Word::Error,
             code: Some(code),
-            text: why.to_owned(),
+            text: why.to_owned().into(),
         }),
-        (None, FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why)) => lines.push(Line::Warning(why.clone())),
+        (None, FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why)) => {
+            lines.push(Line::Warning(why.clone().into()))
+        }
         (None, FollowUpEnd::Done) => {}
     }
 
@@ -67,7 +70,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
     if let Some(rollback) = &receipt.follow_up.rollback {
         end = &rollback.follow_up.end;
         if let FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why) = end {
-            lines.push(Line::Warning(format!("after the rollback, {why}")));
+            lines.push(Line::warning(format!("after the rollback, {why}")));
         }
     }
 

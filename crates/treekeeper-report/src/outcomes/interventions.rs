@@ -108,7 +108,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             has_hosts,
         } => {
             let warning = |commit: &Revision| {
-                Line::Warning(format!(
+                Line::warning(format!(
                     "the live tree is still at {commit:.12}, the last deployed commit; the next sync updates \
                      the tree"
                 ))
@@ -161,7 +161,7 @@ fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
         hosts => format!("on {}", listed(hosts, NAMED_MAX)),
     };
     [
-        Line::Warning(format!(
+        Line::warning(format!(
             "this command redeploys {:.12}, which failed {place}",
             failed.commit
         )),
@@ -183,7 +183,7 @@ fn stopped(
     let resume = Phrase::default().command(CommandLine::new("resume").with_all(unkept));
     let mut lines = vec![Line::Text(done.to_owned())];
     if !is_reason_kept {
-        lines.push(Line::Warning(warning));
+        lines.push(Line::Warning(warning.into()));
     }
     lines.push(Line::Hint(resume.words(" lifts the stop")));
     lines
@@ -243,7 +243,7 @@ fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase 
 pub fn next_steps(after: &Result<ClusterReading, Failure>) -> Vec<Line> {
     match after {
         Ok(cluster) => steps(cluster),
-        Err(failure) => vec![Line::Warning(format!("the hosts could not be read: {failure}"))],
+        Err(failure) => vec![Line::warning(format!("the hosts could not be read: {failure}"))],
     }
 }
 

@@ -84,8 +84,8 @@ pub fn drift_notes(receipt: &Receipt) -> Vec<Line> {
 fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     if receipt.before.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
-        lines.push(Line::Warning(
-            "the cluster version was changed manually after the last sync".to_owned(),
+        lines.push(Line::warning(
+            "the cluster version was changed manually after the last sync",
         ));
     }
     lines.extend(
@@ -182,8 +182,9 @@ fn orphans(orphans: &[Orphan], rolled_back_to: Option<&Revision>) -> Vec<Line> {
 /// Returns who can read the new znodes that are not open to everybody.
 pub fn restricted(receipt: &Receipt) -> Vec<String> {
     let (shown, rest) = receipt
+        .writes
         .restricted
-        .split_at(receipt.restricted.len().min(ACLS_SHOWN_MAX));
+        .split_at(receipt.writes.restricted.len().min(ACLS_SHOWN_MAX));
     let mut notes: Vec<String> = shown.iter().map(|acl| format!("note: {acl}")).collect();
     if !rest.is_empty() {
         let znodes = rest.iter().map(|acl| acl.znodes).sum();
@@ -280,10 +281,11 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
     };
 
     let branch = receipt
+        .fetched
         .branch
         .as_ref()
         .map(|name| format!("branch {}", printable(name)));
-    let subject = receipt.subject.as_deref().map(quoted_subject);
+    let subject = receipt.fetched.subject.as_deref().map(quoted_subject);
     let origin = match (branch, subject) {
         (Some(branch), Some(subject)) => format!(" ({branch}, {subject})"),
         (Some(one), None) | (None, Some(one)) => format!(" ({one})"),
@@ -298,6 +300,7 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
 /// Names the commit's branch in parentheses, if it has one.
 pub(crate) fn branch(receipt: &Receipt) -> String {
     receipt
+        .fetched
         .branch
         .as_ref()
         .map(|name| format!(" (branch {})", printable(name)))

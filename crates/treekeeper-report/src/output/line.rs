@@ -13,10 +13,10 @@ pub enum Line {
     Problem {
         word: Word,
         code: Option<Code>,
-        text: String,
+        text: Phrase,
     },
     /// A warning, which does not make the command fail.
-    Warning(String),
+    Warning(Phrase),
     Hint(Phrase),
     Text(String),
     /// A text that names a command.
@@ -36,16 +36,18 @@ impl Line {
     /// Returns the text of the message.
     pub fn text(&self) -> &str {
         match self {
-            Line::Problem { text, .. } | Line::Warning(text) | Line::Text(text) => text,
-            Line::Hint(phrase) | Line::Note(phrase) => phrase,
+            Line::Text(text) => text,
+            Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Note(text) => text,
         }
     }
 
     /// Returns the text of the message with its commands.
     pub fn phrase(&self) -> Phrase {
         match self {
-            Line::Hint(phrase) | Line::Note(phrase) => phrase.clone(),
-            _ => self.text().to_owned().into(),
+            Line::Text(text) => text.clone().into(),
+            Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Note(text) => {
+                text.clone()
+            }
         }
     }
 
@@ -54,13 +56,18 @@ impl Line {
         Line::Hint(phrase.into())
     }
 
+    /// Returns a warning.
+    pub fn warning(phrase: impl Into<Phrase>) -> Line {
+        Line::Warning(phrase.into())
+    }
+
     /// Returns the hint that offers a step.
     pub fn of_step(step: &Step) -> Line {
         Line::Hint(step.phrase())
     }
 
     /// Returns a refusal.
-    pub fn refused(code: Code, text: impl Into<String>) -> Line {
+    pub fn refused(code: Code, text: impl Into<Phrase>) -> Line {
         Line::Problem {
             word: Word::Refused,
             code: Some(code),
@@ -69,7 +76,7 @@ impl Line {
     }
 
     /// Returns an error that no code explains.
-    pub fn error(text: impl Into<String>) -> Line {
+    pub fn error(text: impl Into<Phrase>) -> Line {
         Line::Problem {
             word: Word::Error,
             code: None,
@@ -83,7 +90,7 @@ pub(crate) fn of_failure(word: Word, failure: &Failure, command: Command) -> Vec
     let problem = Line::Problem {
         word,
         code: failure.code,
-        text: failure.message.to_string(),
+        text: failure.message.clone(),
     };
     let hint = sentences(&failure.remedies, command).map(Line::Hint);
     [problem].into_iter().chain(hint).collect()

@@ -107,12 +107,12 @@ impl MaskedPlan {
     pub fn name_directory(&mut self, directory: String) {
         self.directory = Some(directory);
         self.receipt.revision = None;
-        self.receipt.branch = None;
+        self.receipt.fetched.branch = None;
     }
 
     /// Adds a warning.
     pub fn warn(&mut self, warning: String) {
-        self.receipt.warnings.push(warning);
+        self.receipt.warn_once(warning);
     }
 
     /// Returns the plan without the hidden names in its messages. Its changes stay as they are.
@@ -126,7 +126,7 @@ impl MaskedPlan {
         hidden.conceal_blockers(&mut receipt.blockers);
         hidden.conceal_blockers(&mut receipt.guidance.later_blockers);
         for warning in &mut receipt.warnings {
-            hidden.conceal(warning);
+            *warning = hidden.phrase(warning);
         }
         for step in receipt.guidance.next_steps.iter_mut().flatten() {
             hidden.conceal(&mut step.text);
@@ -200,7 +200,7 @@ impl MaskedPlan {
     /// Returns whether the plan is of files that the cluster is not meant to deploy yet.
     fn is_review(&self) -> bool {
         let is_named = self.names_branch
-            || self.receipt.is_of_other_branch
+            || self.receipt.fetched.is_of_other_branch
             || self.receipt.guidance.requested.revision.is_some();
         let is_offline = self.against.is_some() || self.base.is_some();
         self.kind == PlanKind::Pending && (is_named || is_offline || self.directory.is_some())
@@ -237,7 +237,7 @@ impl MaskedPlan {
         self.receipt
             .plan
             .as_ref()
-            .map(|plan| summary(plan, &self.receipt.batches))
+            .map(|plan| summary(plan, &self.receipt.writes.batches))
     }
 
     /// Returns the number of changes and differing ACLs.

@@ -38,7 +38,11 @@ pub(crate) struct PlanView<'a> {
 impl PlanView<'_> {
     /// Returns the last write of each znode that the plan changes, if it is to be shown.
     pub(crate) fn last_writes<'r>(&self, receipt: &'r Receipt) -> &'r [Option<LastWrite>] {
-        if self.is_drift { &receipt.last_writes } else { &[] }
+        if self.is_drift {
+            &receipt.checks.last_writes
+        } else {
+            &[]
+        }
     }
 }
 
@@ -57,11 +61,11 @@ pub(crate) fn write_text(
         origins: receipt.preview.origins.as_ref(),
         value_width: view.value_width,
         style,
-        orphans_go_by: orphans_go_by(&receipt.allow_from_git),
+        orphans_go_by: orphans_go_by(&receipt.checks.allow_from_git),
         ..options(view.secrets)
     };
-    write_plan(out, plan, &receipt.batches, &options)?;
-    planned_reloads(&receipt.reloads).map_or(Ok(()), |sentence| writeln!(out, "{sentence}"))
+    write_plan(out, plan, &receipt.writes.batches, &options)?;
+    planned_reloads(&receipt.checks.reloads).map_or(Ok(()), |sentence| writeln!(out, "{sentence}"))
 }
 
 /// Writes a plan, to be applied as `batches`, as coloured text.
@@ -126,7 +130,7 @@ pub(crate) fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanVie
                 origins: receipt.preview.origins.as_ref(),
                 items_max: view.items_max,
             };
-            write_plan_with(out, plan, &receipt.batches, about, view.secrets)?;
+            write_plan_with(out, plan, &receipt.writes.batches, about, view.secrets)?;
         }
         None => out.write_str("null")?,
     }

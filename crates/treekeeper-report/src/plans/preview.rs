@@ -32,7 +32,7 @@ impl MaskedPlan {
                 base.name()
             )
         });
-        let name = |commit: &Revision| named_commit(commit.as_str(), self.receipt.subject.as_deref());
+        let name = |commit: &Revision| named_commit(commit.as_str(), self.receipt.fetched.subject.as_deref());
         let subject = match (&self.directory, &self.receipt.revision) {
             _ if !is_text || !self.is_made() => None,
             (_, Some(revision)) if self.kind == PlanKind::Run(Command::Rollback) => {
@@ -76,7 +76,7 @@ impl MaskedPlan {
                 }
             }
             // The plan shows a past deployment.
-            PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
+            PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::warning).collect(),
             // There is no plan, so the messages say why.
             _ if !self.is_made() => {
                 lines = ending::lines(receipt, command);
@@ -86,7 +86,7 @@ impl MaskedPlan {
                 return lines;
             }
             PlanKind::Drift if receipt.is_overtaken => {
-                return receipt.warnings.iter().cloned().map(Line::Warning).collect();
+                return receipt.warnings.iter().cloned().map(Line::warning).collect();
             }
             PlanKind::Drift if quiet || is_markdown || !self.plan.has_differences() => return lines,
             PlanKind::Drift => return self.repair_hints(),
@@ -96,9 +96,10 @@ impl MaskedPlan {
                     receipt
                         .all_warnings()
                         .into_iter()
+                        .map(String::from)
                         .chain(manual_reloads(receipt))
-                        .chain(receipt.unfollowed.clone())
-                        .map(Line::Warning),
+                        .chain(receipt.fetched.unfollowed.clone())
+                        .map(Line::warning),
                 );
                 lines.extend(
                     receipt
@@ -118,7 +119,7 @@ impl MaskedPlan {
                 }
                 if receipt.before.altered_by_hand {
                     let altered = "the cluster version was changed manually after the last sync";
-                    lines.push(Line::Warning(altered.to_owned()));
+                    lines.push(Line::Warning(altered.to_owned().into()));
                 }
             }
         }
@@ -132,11 +133,15 @@ impl MaskedPlan {
         lines.extend(ending::would_be_refused(receipt, command));
         // An orphan blocks nothing, and its own line names the flag for a cluster that may refuse the entry.
         let is_only_pruning = receipt
+            .checks
             .missing_allowances
             .iter()
             .all(|entry| entry.kind() == AllowKind::Prune);
         if !is_markdown && (!is_only_pruning || !receipt.acceptable_allowances().is_empty()) {
-            lines.extend(ending::to_allow(&receipt.missing_allowances, self.base.is_some()));
+            lines.extend(ending::to_allow(
+                &receipt.checks.missing_allowances,
+                self.base.is_some(),
+            ));
         }
         let is_optional =
             self.kind == PlanKind::Pending && receipt.blockers.is_empty() && !receipt.preview.needs_repair;

@@ -97,7 +97,8 @@ impl FleetActionReport {
                     "the {} did not succeed in {} of {all}: {names}",
                     printable(action),
                     failed.len()
-                ),
+                )
+                .into(),
             });
 
             let may_have_run = self
@@ -106,7 +107,7 @@ impl FleetActionReport {
                 .any(|it| matches!(it.exit(), Exit::Done | Exit::Unknown));
             // `stored_in` counts the clusters that store the stop on behalf of those that it did not reach.
             lines.extend(match self.stored_in {
-                0 if is(ActionKind::Stop) => Some(Line::Warning(format!(
+                0 if is(ActionKind::Stop) => Some(Line::warning(format!(
                     "no cluster stores the stop for {names}: repeat the command"
                 ))),
                 count if is(ActionKind::Stop) => Some(Line::Text(format!(
@@ -166,7 +167,7 @@ impl FleetActionReport {
             if matches!(line, Line::Hint(_)) {
                 Line::Hint(text)
             } else {
-                Line::Warning(text.to_string())
+                Line::warning(text.to_string())
             }
         };
         found.into_iter().map(named).collect()

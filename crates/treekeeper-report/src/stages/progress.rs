@@ -194,7 +194,7 @@ impl CommitProgress {
         let line = Line::Problem {
             word: Word::Error,
             code: Some(code),
-            text: printable(&text).into_owned(),
+            text: printable(&text).into_owned().into(),
         };
         Some(Conclusion::new(exit, vec![line]))
     }

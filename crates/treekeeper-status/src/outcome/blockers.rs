@@ -38,7 +38,7 @@ pub fn to_allow<'a>(
 
 /// Returns the blockers that need a hint besides those of [`to_allow`].
 pub fn without_hint_to_allow(receipt: &Receipt, blockers: &[Blocker], is_of_base: bool) -> Vec<Blocker> {
-    let has_entry = is_of_base && receipt.allow_from_git.contains(&AllowKind::Reindex);
+    let has_entry = is_of_base && receipt.checks.allow_from_git.contains(&AllowKind::Reindex);
     let needs_hint = |blocker: &&Blocker| !(has_entry && matches!(blocker, Blocker::BreaksIndex(_)));
     blockers.iter().filter(needs_hint).cloned().collect()
 }

@@ -53,8 +53,8 @@ pub(crate) fn check_commit(
         return Ok(());
     }
 
-    run.receipt.asked = reading.ask(Some(deployment.facts()), run.shell.now());
-    let mut blockers = run.receipt.asked.answer.clone();
+    run.receipt.gates.asked = reading.ask(Some(deployment.facts()), run.shell.now());
+    let mut blockers = run.receipt.gates.asked.answer.clone();
     blockers.extend(deployment.lost_files());
     if is_plan || blockers.is_empty() {
         run.receipt.blockers = blockers;
@@ -157,7 +157,7 @@ impl Deployment<'_> {
             let path = ZnodePath::fixed(ROSTER_PATH).join(&host.name);
             Some(Op::Set(path, missed.to_bytes(), known.data_version?))
         };
-        receipt.missed = missing.flatten().filter_map(note).collect();
+        receipt.gates.missed = missing.flatten().filter_map(note).collect();
     }
 
     /// Refuses a commit that has lost all its tree files and mounts.

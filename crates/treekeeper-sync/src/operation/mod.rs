@@ -58,7 +58,7 @@ pub use types::options::{CommitChoice, Context, Edit, EditOptions, HeldDrift, Mo
 pub use types::outcome::{Event, FETCH_OVERDUE, FollowUp, FollowUpEnd, Outcome, Receipt};
 pub use types::refusal::{CheckOutcome, Refusal};
 pub use types::restricted::Restricted;
-pub use types::results::{Before, CommitFiles, Guidance, Preview, Writes};
+pub use types::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChecks, Preview, Writes};
 pub use types::saving::{Backup, BackupRules, Store, Unsaved};
 pub use types::scope::Scope;
 pub use types::shell::{Absent, AbsentNodes, Depth, FilesRequest, Pending, Shell};

@@ -110,8 +110,8 @@ impl DaemonLog {
     }
 
     fn polled(&mut self, receipt: &Receipt) {
-        if receipt.branch.is_some() && receipt.unfollowed != self.unfollowed {
-            self.unfollowed.clone_from(&receipt.unfollowed);
+        if receipt.fetched.branch.is_some() && receipt.fetched.unfollowed != self.unfollowed {
+            self.unfollowed.clone_from(&receipt.fetched.unfollowed);
             say::warnings(self.unfollowed.as_slice());
         }
 
@@ -134,7 +134,7 @@ impl DaemonLog {
 
     fn retried(&mut self, receipt: &Receipt) {
         if follow_up::errors(receipt) != self.last_errors || receipt.follow_up.end == FollowUpEnd::Done {
-            say::warnings(&receipt.warnings);
+            receipt.warnings.iter().for_each(|warning| say::warning(warning));
             say::lines(&summary::notes(receipt));
         }
         if !self.quiet {

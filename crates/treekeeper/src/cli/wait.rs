@@ -195,7 +195,7 @@ fn recovery(mut waited: Conclusion) -> Conclusion {
 /// Returns the receipt for JSON output, in which a failed wait becomes the outcome.
 fn with_result(mut receipt: Receipt, waited: &Conclusion) -> Receipt {
     if let Some(Line::Problem { code, text, .. }) = waited.lines.first() {
-        let mut failure = Failure::new(text);
+        let mut failure = Failure::of_phrase(text.clone());
         failure.code = *code;
         receipt.outcome = if waited.exit == Exit::Unknown {
             Outcome::Unknown(failure)

@@ -25,7 +25,7 @@ pub(crate) async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<
     for hook in &syncer.optional_hooks {
         let name = printable(&format!("{} for {}", hook.run[0], hook.globs().join(" "))).into_owned();
         if receipt.writes.follows_interruption {
-            receipt.warnings.push(format!(
+            receipt.warn_once(format!(
                 "the optional after_sync command {name} did not run for the znodes that the interrupted sync \
                  wrote; run the command manually if needed"
             ));
@@ -46,7 +46,7 @@ pub(crate) async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<
         let warning = failure
             .as_ref()
             .map(|why| format!("the {operation} succeeded, but {why}"));
-        receipt.warnings.extend(warning);
+        receipt.warn_all(warning);
 
         // This run also ends a failure of the command as an owed step.
         results.push((

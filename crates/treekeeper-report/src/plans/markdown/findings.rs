@@ -84,7 +84,7 @@ pub(super) fn warnings(receipt: &Receipt) -> Vec<String> {
         .warnings
         .iter()
         .cloned()
-        .chain(follow_up::manual_reloads(receipt));
+        .chain(follow_up::manual_reloads(receipt).map(Phrase::from));
     warnings.extend(others.map(|warning| prose(&warning)));
     if receipt.before.altered_by_hand {
         warnings.push("the cluster version was changed manually after the last sync".to_owned());
@@ -105,7 +105,7 @@ pub(super) fn notes(receipt: &Receipt) -> Vec<String> {
         });
     let others = receipt.notes.iter().cloned();
     let others = others
-        .chain(follow_up::planned_reloads(&receipt.reloads))
+        .chain(follow_up::planned_reloads(&receipt.checks.reloads))
         .chain(restricted(receipt));
     unchecked.chain(others.map(|note| prose(&note))).collect()
 }
@@ -121,6 +121,7 @@ fn merged(receipt: &Receipt, is_wanted: impl Fn(&SchemaFinding) -> bool) -> Vec<
     let mut places = BTreeMap::new();
     let mut merged: Vec<Finding<'_>> = Vec::new();
     for first in receipt
+        .checks
         .schema_findings
         .iter()
         .filter(|finding| is_wanted(finding))

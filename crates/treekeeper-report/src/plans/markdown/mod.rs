@@ -192,7 +192,8 @@ fn allowances(receipt: &Receipt, view: &PlanView<'_>) -> String {
     let unused = Vec::from_iter(BTreeSet::from_iter(unused.map(|why| prose(why))));
     list(&unused, "\nNote: ", "note", &mut out);
 
-    for (introduction, entries) in blockers::to_allow(&receipt.missing_allowances, view.base.is_some()) {
+    for (introduction, entries) in blockers::to_allow(&receipt.checks.missing_allowances, view.base.is_some())
+    {
         out += &format!("\n{}\n\n", prose(introduction));
         let mut fence = BoundedText::default();
         let lines = entries.into_iter().flat_map(Allowed::template);
@@ -216,17 +217,17 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
         is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
         origins: receipt.preview.origins.as_ref(),
-        orphans_go_by: orphans_go_by(&receipt.allow_from_git),
+        orphans_go_by: orphans_go_by(&receipt.checks.allow_from_git),
         rest_shown_by: REST_SHOWN_BY,
         value_width: view.value_width,
         ..DisplayOptions::default()
     };
     let mut fence = BoundedText::new(view.value_width.is_none());
     // Writing to a bounded text cannot fail.
-    let _ = write_plan(&mut fence, plan, &receipt.batches, &options);
+    let _ = write_plan(&mut fence, plan, &receipt.writes.batches, &options);
 
     // The plan's closing summary comes first, since the end of a long plan is left out.
-    let summary = summary(plan, &receipt.batches);
+    let summary = summary(plan, &receipt.writes.batches);
     fence.unwrite(&summary);
     *out += &format!("\n<details>\n<summary>The full plan</summary>\n\n{summary}\n\n");
     fence.end("diff", "`treekeeper plan`", out);
@@ -238,8 +239,12 @@ fn footer(receipt: &Receipt, view: &PlanView<'_>) -> String {
     let subject = match (view.directory, &receipt.revision) {
         (Some(directory), _) => format!("The files in {}", code(directory)),
         (None, Some(revision)) => {
-            let commit = span(&named_commit(revision.as_str(), receipt.subject.as_deref()));
+            let commit = span(&named_commit(
+                revision.as_str(),
+                receipt.fetched.subject.as_deref(),
+            ));
             let branch = receipt
+                .fetched
                 .branch
                 .as_ref()
                 .map(|name| format!(" of branch {}", code(name)));

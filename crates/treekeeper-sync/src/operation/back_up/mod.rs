@@ -55,10 +55,10 @@ pub(crate) async fn save(
         run.receipt.writes.transactions = progress.landed.transactions + commitment.transactions().len();
         if commitment.transactions().is_empty() {
             // Another client has made the changes, so do not report the batches of an earlier plan.
-            run.receipt.batches.clear();
+            run.receipt.writes.batches.clear();
             return Err(End::with(Outcome::Applied).into());
         }
-        run.receipt.batches = plan::batches(plan, &progress.limits).unwrap_or_default();
+        run.receipt.writes.batches = plan::batches(plan, &progress.limits).unwrap_or_default();
 
         // If batches will overwrite data without a backup, the history must record that first.
         let is_unsaved = announce_unsaved(run, progress);

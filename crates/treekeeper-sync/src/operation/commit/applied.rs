@@ -31,7 +31,7 @@ pub(crate) async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, pro
     }
     match run.shell.read_acls(paths).await {
         Ok(read) => warn_of_changed_acls(plan, &read, &mut run.receipt),
-        Err(failure) => run.receipt.warnings.push(format!(
+        Err(failure) => run.receipt.warn_once(format!(
             "the plan was applied but could not be verified: {failure}"
         )),
     }
@@ -75,7 +75,7 @@ fn warn_of_changed_acls(plan: &Plan, read: &[FoundAcl], receipt: &mut Receipt) {
         .filter(|((_, acl), found)| !is_kept(acl, found));
     let differing: Vec<_> = differing.map(|((path, _), _)| printable(path.as_str())).collect();
     if !differing.is_empty() {
-        receipt.warnings.push(format!(
+        receipt.warn_once(format!(
             "the ACL of {} was changed by the server or another client after it was written",
             listed(&differing, NAMED_MAX)
         ));

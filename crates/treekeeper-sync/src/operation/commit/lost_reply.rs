@@ -106,8 +106,7 @@ pub(crate) async fn read_on_new_session(
         CommitOutcome::Whole => {
             reading.finish_with(&mut run.receipt, cluster);
             run.receipt
-                .warnings
-                .push("the session was lost after everything had been applied".to_owned());
+                .warn_once("the session was lost after everything had been applied".to_owned());
             return Ok(());
         }
         CommitOutcome::Part(step, steps) => {

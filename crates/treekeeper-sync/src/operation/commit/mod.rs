@@ -36,7 +36,7 @@ pub(crate) async fn send(
 
     match answer {
         CommitAnswer::Applied { zxid } => {
-            run.receipt.zxid = zxid;
+            run.receipt.writes.zxid = zxid;
             run.receipt.writes.written_generation = commitment.generation();
             Ok(())
         }

@@ -176,7 +176,7 @@ async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -
     }
 
     run.receipt.revision = Some(revision.clone());
-    run.receipt.branch = branch.as_ref().map(|branch| branch.name.clone());
+    run.receipt.fetched.branch = branch.as_ref().map(|branch| branch.name.clone());
     let target = Target {
         revision,
         repository,
@@ -190,7 +190,7 @@ async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -
         refetches,
     };
 
-    run.receipt.is_of_other_branch = resolved.versions(reading).changes_branch();
+    run.receipt.fetched.is_of_other_branch = resolved.versions(reading).changes_branch();
     // If the files have moved since this commit was deployed, they are read from their old directory.
     resolved.former_path = resolved.versions(reading).find_former_path();
     if let Some(fault) = &options.admission.history_fault {

@@ -60,6 +60,7 @@ impl<'a> Deployment<'a> {
     pub(crate) fn over_budget(&self, plan: &Plan, receipt: &mut Receipt) -> Vec<OverBudget> {
         let is_suggested = |orphan: &&Orphan| {
             receipt
+                .checks
                 .missing_allowances
                 .contains(&Allowed::Prune(orphan.path.clone()))
         };
@@ -110,10 +111,13 @@ impl<'a> Deployment<'a> {
 
     /// Records the entries that take effect, and explains the others where the plan would need them.
     pub(crate) fn report_allowances(&self, plan: &mut Plan, solr: &SolrCheck, receipt: &mut Receipt) {
-        receipt.missing_allowances.clear();
-        receipt.allow_from_git.clone_from(&self.options.allow_from_git);
+        receipt.checks.missing_allowances.clear();
+        receipt
+            .checks
+            .allow_from_git
+            .clone_from(&self.options.allow_from_git);
         let mut reindexed = solr.reindexed.clone();
-        let mut findings = std::mem::take(&mut receipt.schema_findings);
+        let mut findings = std::mem::take(&mut receipt.checks.schema_findings);
         for finding in &mut findings {
             let name = ZnodePath::spelled(&finding.configset).name().to_owned();
             let needed = Allowed::Reindex(name.clone());
@@ -127,7 +131,7 @@ impl<'a> Deployment<'a> {
                     .for_each(|why| receipt.warn_once(why));
             }
         }
-        receipt.schema_findings = findings;
+        receipt.checks.schema_findings = findings;
 
         for orphan in plan
             .orphans
@@ -224,9 +228,9 @@ impl<'a> Deployment<'a> {
 
         if self.advances()
             && new.iter().all(|entry| self.why_unused(entry).is_none())
-            && !receipt.missing_allowances.contains(&needed)
+            && !receipt.checks.missing_allowances.contains(&needed)
         {
-            receipt.missing_allowances.push(needed);
+            receipt.checks.missing_allowances.push(needed);
         }
         Vec::from_iter(new.last().or(used.last()).map(|entry| self.excuse(entry)))
     }

@@ -71,7 +71,7 @@ pub(super) fn check_sync(
                 Secrets::Masked(&context.secrets),
             ))
         }
-        Mode::Plan => run.receipt.last_writes = plan::last_writes(&plan, live),
+        Mode::Plan => run.receipt.checks.last_writes = plan::last_writes(&plan, live),
         Mode::DryRun => {}
     }
     if let Some(failure) = deployment.replaces_decrypted(&plan) {

@@ -28,7 +28,7 @@ pub(crate) async fn scope(
     while let Some(left) = commit.deployment(reading).unread_left() {
         commit.read_earlier(run, reading, left.clone()).await?;
         if commit.deployment(reading).tree_of(&left).is_none() {
-            run.receipt.warnings.push(format!(
+            run.receipt.warn_once(format!(
                 "{left:.12} cannot be read, so its [ownership] is not honored"
             ));
         }
@@ -83,9 +83,9 @@ pub(crate) async fn changes(
         deployment
             .check_shared_json(&mut plan, &mut run.receipt)
             .map_err(End::Failed)?;
-        run.receipt.repository_on_drift = deployment.repository_on_drift();
-        run.receipt.only_prunes = deployment.versions.only_prunes();
-        run.receipt.removes_added_roots =
+        run.receipt.checks.repository_on_drift = deployment.repository_on_drift();
+        run.receipt.checks.only_prunes = deployment.versions.only_prunes();
+        run.receipt.checks.removes_added_roots =
             !deployment.policy.overrides.prune_roots && deployment.removes_added_roots(live);
 
         // A commit that the sync skips may contain the live side of a conflict.

@@ -42,8 +42,8 @@ pub(crate) async fn check(
     progress: &Progress<'_>,
 ) -> Result<SolrCheck, End> {
     let operation = reading.operation;
-    run.receipt.reloads.clear();
-    run.receipt.schema_findings.clear();
+    run.receipt.checks.reloads.clear();
+    run.receipt.checks.schema_findings.clear();
     if operation.options.is_comparison {
         return Ok(SolrCheck::default());
     }
@@ -93,9 +93,9 @@ pub(crate) async fn check(
             break effect;
         }
     };
-    run.receipt.reloads.clone_from(&effect.needed);
+    run.receipt.checks.reloads.clone_from(&effect.needed);
     // A reload that is left to another machine must not be promised.
-    for reload in &mut run.receipt.reloads {
+    for reload in &mut run.receipt.checks.reloads {
         reload.automatic &= operation.may_reload();
     }
     for warning in effect.warnings.drain(..) {
@@ -259,7 +259,7 @@ impl SolrCheck {
             {
                 owe_reindex(&schema, indexes, &mut effect, receipt);
             }
-            receipt.schema_findings.extend(findings);
+            receipt.checks.schema_findings.extend(findings);
             receipt.note_once(indexes.and_then(|indexes| schema.unchecked_note(indexes)));
         }
         SolrCheck {
@@ -273,7 +273,11 @@ impl SolrCheck {
     /// Returns the reasons for which the plan would break a collection.
     pub fn blockers(&self, receipt: &Receipt) -> impl Iterator<Item = Blocker> {
         let broken = self.effect.broken.iter().cloned().map(Blocker::ConfigsetInUse);
-        let findings = receipt.schema_findings.iter().filter(|finding| finding.blocks);
+        let findings = receipt
+            .checks
+            .schema_findings
+            .iter()
+            .filter(|finding| finding.blocks);
         let oversized = self.oversized.iter().cloned().map(Blocker::TooLargeForSolr);
         let findings = abridged(findings).into_iter().map(|finding| {
             if finding.breaks_index() {

@@ -32,7 +32,13 @@ pub(crate) async fn check(
 
     let mut findings = validated.findings(desired, written(), secrets);
     // Solr's check has already refused a malformed schema or configuration.
-    let is_refused = |path: &ZnodePath| run.receipt.schema_findings.iter().any(|it| it.blocks_file(path));
+    let is_refused = |path: &ZnodePath| {
+        run.receipt
+            .checks
+            .schema_findings
+            .iter()
+            .any(|it| it.blocks_file(path))
+    };
     findings.retain(|it| it.code != Code::UNPARSABLE || !it.affects.path().is_some_and(is_refused));
 
     let mut blocks = vec![false; findings.len()];

@@ -23,7 +23,7 @@ impl Deployment<'_> {
             // A drift check lists the differences for `capture` instead of warning. A daemon, recognized by
             // its diff cache, captures nothing.
             if self.options.mode == Mode::Plan && run.cache.is_none() {
-                run.receipt.owned =
+                run.receipt.checks.owned =
                     owned::OwnedDifferences::of(&self.with_left_ownership(desired), live, plan);
             }
             return;

@@ -26,7 +26,7 @@ pub(crate) async fn show(
     let checked = planning::plan(run, reading, subject, progress).await?;
     let plan = &checked.plan;
 
-    run.receipt.batches = plan::batches(plan, &progress.limits)
+    run.receipt.writes.batches = plan::batches(plan, &progress.limits)
         .map_err(|too_large| End::Failed(too_large_failure(&too_large)))?;
     let Some(deployment) = subject.deployment(reading) else {
         return Ok(Preview::default());

@@ -35,13 +35,13 @@ impl Progress<'_> {
         };
         if matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Stale(_)) {
             let applied = self.report_applied_part(&mut receipt);
-            receipt.warnings.extend(applied);
+            receipt.warn_all(applied);
         }
 
         // The first transaction records a new branch. For the deployed commit, that is a write, but not a deployment.
         let is_applied = matches!(receipt.outcome, Outcome::Applied);
         if is_applied || self.batches.is_some() {
-            receipt.branch_change = self.branch.branches.take();
+            receipt.fetched.branch_change = self.branch.branches.take();
         }
         if is_applied && self.branch.is_all {
             receipt.outcome = Outcome::InSync;
@@ -140,7 +140,7 @@ impl Progress<'_> {
             .map(|backup| Backup { evicted, ..backup });
         receipt.backup = backup.filter(|backup| backup.number.is_some() || counts);
         if counts && let Some(backup) = &receipt.backup {
-            receipt.warnings.extend(backup.warning());
+            receipt.warn_all(backup.warning());
         }
     }
 }

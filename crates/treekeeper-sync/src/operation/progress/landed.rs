@@ -45,8 +45,9 @@ impl Landed {
 
         self.transactions += transactions;
         include(&mut self.plan, part);
-        self.reloads.extend(receipt.reloads.iter().cloned());
-        self.findings.extend(receipt.schema_findings.iter().cloned());
+        self.reloads.extend(receipt.checks.reloads.iter().cloned());
+        self.findings
+            .extend(receipt.checks.schema_findings.iter().cloned());
     }
 
     /// Adds the earlier parts to the last plan and to the receipt.
@@ -56,19 +57,20 @@ impl Landed {
         }
 
         include(Arc::make_mut(last), self.plan);
-        receipt.batches = plan::batches(last, limits).unwrap_or_default();
+        receipt.writes.batches = plan::batches(last, limits).unwrap_or_default();
         for reload in self.reloads {
             if receipt
+                .checks
                 .reloads
                 .iter()
                 .all(|known| known.configset != reload.configset)
             {
-                receipt.reloads.push(reload);
+                receipt.checks.reloads.push(reload);
             }
         }
         for finding in self.findings {
-            if !receipt.schema_findings.contains(&finding) {
-                receipt.schema_findings.push(finding);
+            if !receipt.checks.schema_findings.contains(&finding) {
+                receipt.checks.schema_findings.push(finding);
             }
         }
     }

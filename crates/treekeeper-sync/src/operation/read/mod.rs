@@ -113,14 +113,14 @@ impl Reading<'_> {
 
     /// Ends the operation if ALL STOP holds or the cluster was restored. A plan only reports both, and `--force` a stop.
     fn check_stop(&self, run: &mut Run<'_>) -> Result<(), End> {
-        run.receipt.asked = self.ask(None, run.shell.now());
+        run.receipt.gates.asked = self.ask(None, run.shell.now());
         if self.operation.options.mode == Mode::Plan {
-            run.receipt.blockers.clone_from(&run.receipt.asked.answer);
+            run.receipt.blockers.clone_from(&run.receipt.gates.asked.answer);
             return Ok(());
         }
 
         // A stop that `--force` overrides is logged only once; one that ends the operation always is.
-        let blocker = run.receipt.asked.answer.first().cloned();
+        let blocker = run.receipt.gates.asked.answer.first().cloned();
         let is_refused = matches!(blocker, Some(Blocker::Stopped { .. }));
         if self.cluster.version() == Ok(ClusterVersion::Stop) && (is_refused || !run.logged.stop) {
             run.logged.stop = true;

@@ -10,13 +10,13 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Failure, Revision, RootScope, TargetBranch, Zxid, printable,
+    AllowKind, Allowed, ClusterVersion, Failure, Phrase, Revision, RootScope, TargetBranch, Zxid, printable,
 };
 use treekeeper_plan::{Batch, LastWrite, Plan};
 use treekeeper_solr::{NeededReload, SchemaFinding, abridged};
 use treekeeper_treefile::Diagnostic;
 
-use super::results::{Before, CommitFiles, Guidance, Preview, Writes};
+use super::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChecks, Preview, Writes};
 use crate::gate::{Asked, Blocker};
 use crate::operation::{Backup, LockHeld, Op, Restricted, Stale};
 
@@ -138,7 +138,10 @@ impl Outcome {
 pub struct Receipt {
     pub outcome: Outcome,
     pub before: Before,
+    pub fetched: CommitOrigin,
     pub files: CommitFiles,
+    pub gates: Gates,
+    pub checks: PlanChecks,
     pub preview: Preview,
     pub writes: Writes,
     pub guidance: Guidance,
@@ -149,14 +152,6 @@ pub struct Receipt {
     pub is_rollback: bool,
     /// The commit, once it was resolved.
     pub revision: Option<Revision>,
-    /// The commit's subject, if it was looked up.
-    pub subject: Option<String>,
-    /// The commit's branch, unless the commit was named.
-    pub branch: Option<String>,
-    /// The branch that the cluster has followed before this sync, and its new one, if they differ.
-    pub branch_change: Option<(String, TargetBranch)>,
-    /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
-    pub unfollowed: Option<String>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.
@@ -173,50 +168,20 @@ pub struct Receipt {
     pub is_overtaken: bool,
     /// The plan, once it was made.
     pub plan: Option<Arc<Plan>>,
-    /// The last write of each znode that the plan changes (`Mode::Plan` only).
-    pub last_writes: Vec<Option<LastWrite>>,
     /// The actual or expected backup of overwritten znodes that cannot be recovered from git.
     pub backup: Option<Backup>,
-    /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
-    pub repository_on_drift: treekeeper_model::OnDrift,
-    /// Whether the plan only prunes the orphans of the deployed commit.
-    pub only_prunes: bool,
-    /// The `[[allow]]` entries that the commit needs and lacks.
-    pub missing_allowances: Vec<Allowed>,
-    /// The kinds of entries that the cluster accepts.
-    pub allow_from_git: Vec<AllowKind>,
-    /// Whether the rollback's plan removes roots without `--prune-roots`.
-    pub removes_added_roots: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
     pub blockers: Vec<Blocker>,
-    /// The last question to the gates that need no tree.
-    pub asked: Arc<Asked>,
-    /// Whether the commit is from another branch than the one that the cluster follows.
-    pub is_of_other_branch: bool,
-    /// The new znodes that are not open to everybody, grouped by ACL.
-    pub restricted: Vec<Restricted>,
-    /// How the plan is, or was, cut into transactions.
-    pub batches: Vec<Batch>,
-    /// The last transaction's id.
-    pub zxid: Option<Zxid>,
     /// The warnings that no other field stands for; see [`Receipt::all_warnings`].
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Phrase>,
     /// Notes, which are less important than warnings.
     pub notes: Vec<String>,
     /// The notes that even a quiet command prints; see [`Receipt::all_notices`].
     pub notices: Vec<String>,
     /// The sentences about changed files that have no effect; each is also a warning or a note.
     pub without_effect: Vec<String>,
-    /// The znodes that a comparison's plan leaves to applications.
-    pub owned: treekeeper_plan::owned::OwnedDifferences,
-    /// The reloads that Solr needs for the plan.
-    pub reloads: Vec<NeededReload>,
-    /// The changes of Solr's configsets that can do harm.
-    pub schema_findings: Vec<SchemaFinding>,
     /// The result of the steps after the write.
     pub follow_up: FollowUp,
-    /// The writes that record missing hosts. Each is sent separately, since a refused sync writes nothing else.
-    pub missed: Vec<Op>,
 }
 
 /// The result of the steps after an operation.
@@ -247,14 +212,14 @@ pub enum FollowUpEnd {
 impl Receipt {
     /// Returns the missing `[[allow]]` entries that the cluster would accept.
     pub fn acceptable_allowances(&self) -> Vec<&Allowed> {
-        let missing = self.missing_allowances.iter();
+        let missing = self.checks.missing_allowances.iter();
         missing
-            .filter(|entry| self.allow_from_git.contains(&entry.kind()))
+            .filter(|entry| self.checks.allow_from_git.contains(&entry.kind()))
             .collect()
     }
     /// Returns whether the removal of the added roots may be what has prevented a rollback.
     pub fn may_work_without_removals(&self) -> bool {
-        self.removes_added_roots
+        self.checks.removes_added_roots
             && match &self.outcome {
                 Outcome::Refused(blockers) => {
                     !blockers.iter().any(|it| matches!(it, Blocker::TooManyDeletes(_)))
@@ -280,15 +245,27 @@ impl Receipt {
     }
 
     /// Adds a warning unless an earlier plan of the same operation has added it.
-    pub fn warn_once(&mut self, warning: String) {
+    pub fn warn_once(&mut self, warning: impl Into<Phrase>) {
+        let warning = warning.into();
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }
     }
 
+    /// Adds the warnings that the receipt does not have yet.
+    pub fn warn_all(&mut self, warnings: impl IntoIterator<Item = impl Into<Phrase>>) {
+        for warning in warnings {
+            self.warn_once(warning);
+        }
+    }
+
     /// Returns the notices, and those about unchecked changes of configsets.
     pub fn all_notices(&self) -> impl Iterator<Item = String> {
-        let unchecked = self.schema_findings.iter().filter(|finding| finding.is_note());
+        let unchecked = self
+            .checks
+            .schema_findings
+            .iter()
+            .filter(|finding| finding.is_note());
         unchecked
             .map(|finding| &finding.message)
             .chain(&self.notices)
@@ -304,12 +281,15 @@ impl Receipt {
     }
 
     /// Returns the warnings, followed by those of the findings about configsets.
-    pub fn all_warnings(&self) -> Vec<String> {
+    pub fn all_warnings(&self) -> Vec<Phrase> {
         let findings = self
+            .checks
             .schema_findings
             .iter()
             .filter(|finding| !finding.blocks && !finding.is_note());
-        let messages = abridged(findings).into_iter().map(|finding| finding.message);
+        let messages = abridged(findings)
+            .into_iter()
+            .map(|finding| finding.message.into());
         self.warnings.iter().cloned().chain(messages).collect()
     }
 

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::{ClusterVersion, Mount, Revision, RootScope, ZnodePath};
-use treekeeper_plan::Origins;
+use treekeeper_model::{
+    AllowKind, Allowed, ClusterVersion, Mount, Revision, RootScope, TargetBranch, ZnodePath, Zxid,
+};
 use treekeeper_plan::saved::PlanBase;
+use treekeeper_plan::{Batch, LastWrite, Origins};
+use treekeeper_solr::{NeededReload, SchemaFinding};
 
 use crate::action::{Step, SyncBody};
-use crate::gate::Blocker;
-use crate::operation::CheckOutcome;
+use crate::gate::{Asked, Blocker};
+use crate::operation::{CheckOutcome, Op, Restricted};
 
 /// Step 1: the cluster before the operation.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +23,21 @@ pub struct Before {
     pub last_synced: Option<Revision>,
     /// Whether `/hosts` was set to something other than the last sync left there.
     pub altered_by_hand: bool,
+}
+
+/// Step 2: where the commit comes from.
+#[derive(Clone, Debug, Default)]
+pub struct CommitOrigin {
+    /// The commit's subject, if it was looked up.
+    pub subject: Option<String>,
+    /// The commit's branch, unless the commit was named.
+    pub branch: Option<String>,
+    /// The branch that the cluster has followed before this sync, and its new one, if they differ.
+    pub branch_change: Option<(String, TargetBranch)>,
+    /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
+    pub unfollowed: Option<String>,
+    /// Whether the commit is from another branch than the one that the cluster follows.
+    pub is_of_other_branch: bool,
 }
 
 /// Step 3: the commit's files, once they were read.
@@ -33,6 +51,38 @@ pub struct CommitFiles {
     pub mounts: Arc<[Mount]>,
     /// Whether the tree has a Solr configset. Until the files are read, the names of the deployed roots decide.
     pub has_configset: bool,
+}
+
+/// Step 4: the gates that need no tree.
+#[derive(Clone, Debug, Default)]
+pub struct Gates {
+    /// The last question to the gates that need no tree.
+    pub asked: Arc<Asked>,
+    /// The writes that record missing hosts. Each is sent separately, since a refused sync writes nothing else.
+    pub missed: Vec<Op>,
+}
+
+/// Step 6: the findings about the plan.
+#[derive(Clone, Debug, Default)]
+pub struct PlanChecks {
+    /// The last write of each znode that the plan changes (`Mode::Plan` only).
+    pub last_writes: Vec<Option<LastWrite>>,
+    /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
+    pub repository_on_drift: treekeeper_model::OnDrift,
+    /// Whether the plan only prunes the orphans of the deployed commit.
+    pub only_prunes: bool,
+    /// The `[[allow]]` entries that the commit needs and lacks.
+    pub missing_allowances: Vec<Allowed>,
+    /// The kinds of entries that the cluster accepts.
+    pub allow_from_git: Vec<AllowKind>,
+    /// Whether the rollback's plan removes roots without `--prune-roots`.
+    pub removes_added_roots: bool,
+    /// The znodes that a comparison's plan leaves to applications.
+    pub owned: treekeeper_plan::owned::OwnedDifferences,
+    /// The reloads that Solr needs for the plan.
+    pub reloads: Vec<NeededReload>,
+    /// The changes of Solr's configsets that can do harm.
+    pub schema_findings: Vec<SchemaFinding>,
 }
 
 /// The results that only a plan or a dry run has.
@@ -66,6 +116,12 @@ pub struct Writes {
     pub follows_interruption: bool,
     /// The generation of the state that the operation has written.
     pub written_generation: Option<u64>,
+    /// How the plan is, or was, cut into transactions.
+    pub batches: Vec<Batch>,
+    /// The last transaction's id.
+    pub zxid: Option<Zxid>,
+    /// The new znodes that are not open to everybody, grouped by ACL.
+    pub restricted: Vec<Restricted>,
 }
 
 /// The facts that a front end adds for its hints.

@@ -87,7 +87,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     if !(global.json || global.quiet && report.is_hardened()) {
         print_folded(&report.text())?;
     }
-    let mut lines: Vec<Line> = report.advice.iter().cloned().map(Line::Warning).collect();
+    let mut lines: Vec<Line> = report.advice.iter().cloned().map(Line::warning).collect();
     if !apply && !report.is_hardened() {
         lines.push(Line::hint("`treekeeper acl harden --apply` sets these ACLs"));
     }

@@ -125,7 +125,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         secret.clone_from(&plan.secret);
         // `owned` has the differences that a sync leaves alone because of create-only or ignored znodes. Its
         // `undefined` znodes are live ones that no file defines.
-        let owned = receipt.owned;
+        let owned = receipt.checks.owned;
         let is_unmanaged =
             within.is_some() && plan.managed == 0 && plan.is_empty() && owned.undefined.is_empty();
         // A refused commit can add a mount over live data, which is no drift of the deployed commit.
@@ -231,7 +231,7 @@ fn newer_commit(service: &ClusterService, deployed: &Compared) -> Option<Compare
 
 fn warn_of_missing_commit(top: &std::path::Path, commit: &str) {
     if !git::has_commit(top, commit) {
-        say::lines(&[Line::Warning(format!(
+        say::lines(&[Line::warning(format!(
             "this clone does not contain the deployed commit {commit:.12}: pull, or check that you are in \
              the right repository"
         ))]);

@@ -165,8 +165,8 @@ fn row(context: &RequestContext, name: &str, entry: &AuditEntry) -> Row {
 /// Returns an action's warnings, and its errors after the first.
 fn warnings(entry: &AuditEntry) -> Vec<Phrase> {
     let warning = |line| match line {
-        Line::Warning(text) => Some(text.into()),
-        Line::Problem { text, .. } if text != entry.result => Some(text.into()),
+        Line::Warning(text) => Some(text),
+        Line::Problem { text, .. } if *text != *entry.result => Some(text),
         _ => None,
     };
     entry.lines().into_iter().filter_map(warning).collect()

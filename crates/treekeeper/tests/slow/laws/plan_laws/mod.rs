@@ -81,7 +81,13 @@ fn reported(receipt: &Receipt) -> String {
         receipt.outcome, receipt.blockers, receipt.preview.server_check, receipt.warnings
     );
     if let Some(plan) = &receipt.plan {
-        write_plan(&mut text, plan, &receipt.batches, &DisplayOptions::default()).unwrap();
+        write_plan(
+            &mut text,
+            plan,
+            &receipt.writes.batches,
+            &DisplayOptions::default(),
+        )
+        .unwrap();
     }
     text
 }

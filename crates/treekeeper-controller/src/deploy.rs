@@ -2,7 +2,7 @@
 
 use futures_util::future::join;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Intent, Problem, Revision, history};
+use treekeeper_model::{Intent, Phrase, Problem, Revision, history, phrase};
 use treekeeper_promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, VerdictState, Wait};
 use treekeeper_status::Attempt;
 use treekeeper_status::observation::{DaemonPresence, Records};
@@ -202,15 +202,16 @@ async fn roll_back<S: Service>(
 
     let warning = receipt.revision.as_ref().and_then(|commit| {
         let has_failed = history::has_failed_on_hosts(clearance.gates.history.iter(), commit.as_str());
-        let on_hosts = has_failed.then(|| format!("{commit:.12} failed on the hosts of this cluster"));
+        let on_hosts = has_failed.then(|| phrase!("{} failed on the hosts of this cluster", commit));
         verdicts.failure_warning(commit).or(on_hosts)
     });
     receipt.warn_all(warning);
     for member in &verdicts.members {
         if let Some(Unavailable::Unreadable(why)) = &member.unavailable {
-            receipt.warn_once(format!(
-                "cannot determine whether the target failed in {}: {why}",
-                member.name
+            receipt.warn_once(phrase!(
+                "cannot determine whether the target failed in {}: {}",
+                Phrase::clusters(&[&member.name]),
+                why
             ));
         }
     }

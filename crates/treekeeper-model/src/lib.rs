@@ -36,7 +36,9 @@ pub use records::{
     audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
     record, reindex, rewind, safeguards, skipped,
 };
-pub use strings::phrase::{CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, SpanKind};
+pub use strings::phrase::{
+    CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, Place, PlaceSpan, SpanKind,
+};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
     NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, abridged, brief_duration, counted,

@@ -121,7 +121,7 @@ pub enum LiftBlocker {
     /// The same, if the daemon's own configuration lacks them.
     DaemonSafeguards,
     /// The pauses of this other cluster may contain a stop, and cannot be read.
-    UnreadStops(String),
+    UnreadStops,
     /// An ACL rule names a principal that the machine does not know.
     Principal,
     /// ZooKeeper masks the digests in the ACL that a new znode would get.

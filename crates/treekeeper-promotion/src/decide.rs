@@ -429,7 +429,7 @@ impl<'a> StageEvaluator<'a> {
             return Some(Wait::OffBranch);
         }
         if let Some(rejection) = (0..self.index).find_map(|stage| self.facts.rejection(stage, commit)) {
-            return Some(Wait::Rejected(self.facts.hidden_names().rejection(rejection)));
+            return Some(Wait::Rejected(rejection));
         }
 
         // The commit had passed when it was approved, but a full ledger may have dropped that verdict since.
@@ -445,7 +445,7 @@ impl<'a> StageEvaluator<'a> {
             .all(|it| it.has_passed(commit) || has_dropped_it(it));
         let previous = &self.facts.stages[before];
         (!has_passed).then(|| Wait::NotPassed {
-            stage: (!previous.is_hidden).then(|| previous.name.clone()),
+            stage: previous.name.clone(),
         })
     }
 

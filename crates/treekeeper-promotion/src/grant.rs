@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Deserialize;
 use treekeeper_model::cluster::{ClusterReading, HostsNode};
-use treekeeper_model::{Reason, Revision};
+use treekeeper_model::{Phrase, Reason, Revision, phrase};
 
 use super::decide::{ApprovalState, StageEvaluator};
 use super::facts::{Facts, Member};
@@ -69,8 +69,21 @@ pub enum CommitActionError {
     NotRejected,
     #[error("the newer commit {0:.12} failed or was rolled back in the meantime")]
     Replaced(Revision),
-    #[error("a new commit is required: this commit {0}")]
+    #[error("{}", self.phrase())]
     Final(Box<Rejection>),
+}
+
+impl CommitActionError {
+    /// Returns the reason with its commits and names as data.
+    pub fn phrase(&self) -> Phrase {
+        match self {
+            CommitActionError::Gate(wait) => wait.phrase(),
+            CommitActionError::Final(rejection) => {
+                phrase!("a new commit is required: this commit {}", **rejection)
+            }
+            _ => self.to_string().into(),
+        }
+    }
 }
 
 impl Ledger {

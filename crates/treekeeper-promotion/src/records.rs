@@ -75,7 +75,7 @@ pub struct Turn {
 impl Fragment for Rejection {
     /// Appends a sentence without its subject, the commit.
     fn append_to(&self, start: Phrase) -> Phrase {
-        let cluster = &self.cluster;
+        let cluster = Phrase::clusters(&[&self.cluster]);
         let predicate = match &self.cause {
             Cause::Failed => phrase!("failed in {}", cluster),
             Cause::RolledBack => phrase!("was rolled back in {}", cluster),

@@ -1,12 +1,12 @@
 //! What an approver learns about the reindexes of the earlier stages. They hold no commit back.
 
-use treekeeper_model::{NAMED_BRIEF_MAX, Revision, listed, printable};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, listed, phrase, printable};
 
 use super::facts::{Facts, Member};
 
 impl Facts {
     /// Returns a warning for each stage before this one that owes a reindex; safe to print.
-    pub fn reindex_warnings(&self, stage: usize) -> Vec<String> {
+    pub fn reindex_warnings(&self, stage: usize) -> Vec<Phrase> {
         let mut warnings = Vec::new();
         for earlier in 0..stage {
             let mut owed = Vec::new();
@@ -14,9 +14,9 @@ impl Facts {
                 let collections = member.health.reindexes.iter();
                 owed.extend(collections.map(|name| {
                     if member.name == self.stages[earlier].name {
-                        name.clone()
+                        phrase!("{}", name)
                     } else {
-                        format!("{name} in {}", member.name)
+                        phrase!("{} in {}", name, Phrase::clusters(&[&member.name]))
                     }
                 }));
             }
@@ -24,11 +24,20 @@ impl Facts {
                 continue;
             }
 
-            let mut warning = format!("{} has not finished its reindex", self.stage_title(earlier));
-            if !self.stages[earlier].is_hidden {
-                warning += &format!(" of {}", listed(&owed, NAMED_BRIEF_MAX));
+            let stage = &self.stages[earlier];
+            let mut warning = phrase!("{} has not finished its reindex", Phrase::stage(&stage.name));
+            if !stage.is_hidden {
+                let more = owed.len().saturating_sub(NAMED_BRIEF_MAX);
+                warning = phrase!(
+                    "{} of {}",
+                    warning,
+                    Phrase::joined(owed.iter().take(NAMED_BRIEF_MAX), ", ")
+                );
+                if more > 0 {
+                    warning = phrase!("{} and {} more", warning, more);
+                }
             }
-            warnings.push(printable(&warning).into_owned());
+            warnings.push(self.hidden_names().phrase(&warning).printable());
         }
         warnings
     }

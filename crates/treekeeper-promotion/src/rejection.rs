@@ -272,7 +272,7 @@ impl Facts {
 
     /// Returns a warning that names every cluster in which a commit has failed, or the person who has rejected it;
     /// safe to print.
-    pub fn failure_warning(&self, commit: &Revision) -> Option<String> {
+    pub fn failure_warning(&self, commit: &Revision) -> Option<Phrase> {
         let verdicts = self
             .members
             .iter()
@@ -284,10 +284,10 @@ impl Facts {
         let mut names: Vec<String> = all.filter(Rejection::is_failure).map(|it| it.cluster).collect();
         names.sort();
         names.dedup();
-        let names = self.hidden_names().clusters(&names);
-        let failure = (!names.is_empty()).then(|| format!("failed in {}", listed(&names, NAMED_MAX)));
-        let what = failure.or_else(|| withdrawal.map(Rejection::to_string))?;
-        Some(printable(&format!("{commit:.12} {what}")).into_owned())
+
+        let failure = (!names.is_empty()).then(|| phrase!("failed in {}", Phrase::clusters(&names)));
+        let what = failure.or_else(|| Some(phrase!("{}", withdrawal?)))?;
+        Some(phrase!("{} {}", commit, what).printable())
     }
 }
 

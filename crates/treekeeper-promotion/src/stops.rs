@@ -27,7 +27,7 @@ impl Facts {
         others.find_map(|it| {
             Some(Wait::UnreadStops {
                 why: it.stops.as_ref()?.fault()?.to_string(),
-                cluster: self.hidden_names().cluster(&it.name),
+                cluster: it.name.clone(),
             })
         })
     }

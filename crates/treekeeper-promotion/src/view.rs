@@ -77,7 +77,7 @@ impl StageView<'_> {
             return Vec::new();
         };
         let facts = self.judge.facts;
-        let warnings = facts.reindex_warnings(self.index).into_iter();
+        let warnings = facts.reindex_warnings(self.index).into_iter().map(String::from);
         warnings.chain(facts.reindex_note(self.index, commit)).collect()
     }
 
@@ -90,7 +90,7 @@ impl StageView<'_> {
             stage_target = self.judge.facts.stage_target(self.index, &commit).cloned();
             // A commit that has failed in any stage is no way back either.
             for Verdict { commit, .. } in &member.health.ledger.verdicts {
-                let failure = || Some((commit.clone(), self.judge.facts.failure_warning(commit)?.into()));
+                let failure = || Some((commit.clone(), self.judge.facts.failure_warning(commit)?));
                 suspects.extend(warned(commit).or_else(failure));
             }
         }

@@ -13,9 +13,9 @@ pub const ANOTHER_STAGE: &str = "another stage";
 pub enum Wait {
     #[error("the commit is not on the branch")]
     OffBranch,
-    /// The previous stage, unless it is hidden from the reader.
+    /// The commit has not passed this stage, which is the previous one.
     #[error("{}", self.phrase())]
-    NotPassed { stage: Option<String> },
+    NotPassed { stage: String },
     #[error("{}", self.phrase())]
     Rejected(Rejection),
     #[error("{cluster} was stopped before the commit passed there")]
@@ -37,12 +37,9 @@ pub enum Wait {
     },
     #[error("the stage limits parallel deployments to {limit}, and other clusters are ahead in the queue")]
     Turn { limit: usize },
-    #[error("the cluster's turn could not be recorded in a majority of {}", names.join(", "))]
+    #[error("{}", self.phrase())]
     Witnesses { names: Vec<String> },
-    #[error(
-        "cannot determine whether {cluster} stores a stop for this cluster: the pauses there are unreadable \
-         ({why})"
-    )]
+    #[error("{}", self.phrase())]
     UnreadStops { cluster: String, why: String },
 }
 
@@ -50,8 +47,16 @@ impl Wait {
     /// Returns the reason with its commits and times as data.
     pub fn phrase(&self) -> Phrase {
         match self {
-            Wait::NotPassed { stage: Some(stage) } => phrase!("the commit has not passed stage {}", stage),
-            Wait::NotPassed { stage: None } => phrase!("the commit has not passed {}", ANOTHER_STAGE),
+            Wait::NotPassed { stage } => phrase!("the commit has not passed {}", Phrase::stage(stage)),
+            Wait::Witnesses { names } => phrase!(
+                "the cluster's turn could not be recorded in a majority of {}",
+                Phrase::clusters(names)
+            ),
+            Wait::UnreadStops { cluster, why } => phrase!(
+                "cannot determine whether {} stores a stop for this cluster: the pauses there are unreadable ({})",
+                Phrase::clusters(&[cluster]),
+                why
+            ),
             Wait::Rejected(rejection) => phrase!("the commit {}", rejection),
             Wait::OtherCommit { stage, commit } => {
                 phrase!("stage {} targets another commit, {}", stage, commit)

@@ -15,8 +15,7 @@ impl ClusterStatus {
         }
         self.amended(|known| {
             for held in &mut known.held_back {
-                held.wait = hidden.wait(held.wait.clone());
-                held.reason = held.wait.phrase();
+                held.reason = hidden.phrase(&held.reason);
             }
             if let Some(poll) = &mut known.poll {
                 Arc::make_mut(poll).conceal(hidden);

@@ -313,9 +313,9 @@ impl Condition {
             }
             Self::HostsConverging => "hosts have not converged".into(),
             Self::Observing => "a comparison is due".into(),
-            Self::HeldBack(HeldBack { commit, wait, .. }) => match wait {
-                Wait::Rejected(_) => phrase!("{} will not be deployed: {}", commit, wait.phrase()),
-                _ => phrase!("{} is not deployed yet: {}", commit, wait.phrase()),
+            Self::HeldBack(HeldBack { commit, wait, reason }) => match wait {
+                Wait::Rejected(_) => phrase!("{} will not be deployed: {}", commit, reason),
+                _ => phrase!("{} is not deployed yet: {}", commit, reason),
             },
             Self::Ungated(commit) => {
                 phrase!(

@@ -3,7 +3,7 @@
 use futures_util::stream::{self, StreamExt};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, NAMED_MAX, Problem, Revision, counted, listed, phrase, quoted};
+use treekeeper_model::{Failure, NAMED_MAX, Phrase, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
@@ -87,8 +87,8 @@ pub fn check_stages(stages: &[Stage]) -> Result<(), Problem> {
 }
 
 /// Returns the refusal of an action on a commit.
-pub fn refusal(message: String) -> Problem {
-    Problem::refused(message)
+pub fn refusal(message: Phrase) -> Problem {
+    Problem::of(Kind::Refused, Failure::of_phrase(message))
         .with_code(Code::PROMOTION)
         .with_hint("`treekeeper fleet` shows what each stage is waiting for")
 }
@@ -154,7 +154,10 @@ pub fn check_commit_id(id: &str) -> Result<(), Problem> {
 /// Fails with the reason if the request is refused.
 pub fn ruling(request: &CommitRequest, facts: &Facts) -> Result<LedgerChange, Problem> {
     let ruling = facts.ruling(request, Timestamp::now());
-    ruling.map_err(|fault| refusal(format!("cannot {}: {fault}", described(request, facts))))
+    ruling.map_err(|fault| {
+        let why = facts.hidden_names().phrase(&fault.phrase());
+        refusal(phrase!("cannot {}: {}", described(request, facts), why))
+    })
 }
 
 /// Returns the clusters that store the result of a request.
@@ -248,42 +251,42 @@ pub async fn store_decision(
 
 /// Returns the warnings for an action: an earlier stage owes a reindex, a promoted commit has failed, or a rejected
 /// commit stays deployed or has newer commits on top.
-pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
+pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<Phrase> {
     let commit = &request.commit;
-    let reindexes = request.stage.map(|stage| facts.reindex_warnings(stage));
-    let reindexes = reindexes.unwrap_or_default();
+    let reindexes = request
+        .stage
+        .into_iter()
+        .flat_map(|stage| facts.reindex_warnings(stage));
+    let mut warnings = Vec::new();
+
     match request.action {
-        CommitAction::Promote => facts
-            .failure_warning(commit)
-            .into_iter()
-            .chain(idle_promotion(request, facts))
-            .chain(reindexes)
-            .collect(),
+        CommitAction::Promote => {
+            warnings.extend(facts.failure_warning(commit));
+            warnings.extend(idle_promotion(request, facts).map(Phrase::from));
+            warnings.extend(reindexes);
+        }
         CommitAction::Reject => {
             let having = facts.members.iter().filter(|it| it.current() == Some(commit));
             let having: Vec<&str> = having.map(|it| &it.name[..]).collect();
-            let having = facts.hidden_names().clusters(&having);
-            let mut warnings = Vec::new();
             if !having.is_empty() {
-                warnings.push(format!(
+                warnings.push(phrase!(
                     "the commit remains deployed in {} until it is rolled back or replaced by a newer commit",
-                    listed(&having, NAMED_MAX)
+                    Phrase::clusters(&having)
                 ));
             }
 
             let newer_count = facts.branch.after(commit).len();
             if newer_count > 0 {
-                let newer = counted(newer_count, "newer commit");
-                warnings.push(format!(
-                    "the branch has {newer}; later commits still include the rejected change unless you \
-                     revert it"
+                warnings.push(phrase!(
+                    "the branch has {}; later commits still include the rejected change unless you revert it",
+                    counted(newer_count, "newer commit")
                 ));
             }
-            warnings
         }
-        CommitAction::Approve => reindexes,
-        CommitAction::Retry => Vec::new(),
+        CommitAction::Approve => warnings.extend(reindexes),
+        CommitAction::Retry => {}
     }
+    warnings
 }
 
 /// Returns the note for an approval or a promotion that the earlier stages have finished a reindex.
@@ -345,7 +348,7 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
                 .filter(is_held)
                 .map(|it| &it.name[..])
                 .collect();
-            let names = listed(&held, NAMED_MAX);
+            let names = Phrase::clusters(&held);
             let hint = phrase!(
                 "still {}: {}; `treekeeper fleet` shows the next step",
                 state,

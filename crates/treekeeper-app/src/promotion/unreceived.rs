@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_engine::{ChangedFile, ClusterFiles, Effect, changes_to};
-use treekeeper_model::{Problem, Revision};
+use treekeeper_model::{Phrase, Problem, Revision};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
 
 use crate::inspect::trees::TreeReader;
@@ -42,7 +42,9 @@ pub async fn unreceived_warning(
         }
     }
 
-    let title = facts.stage_title(previous);
+    let title = facts
+        .hidden_names()
+        .phrase(&Phrase::stage(&facts.stages[previous].name));
     let mut files = BTreeSet::new();
     for (reader, current) in compared {
         match unreceived(reader, &earlier, [current, &request.commit]).await {

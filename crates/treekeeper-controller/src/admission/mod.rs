@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{ClusterVersion, Intent, Problem, Revision};
+use treekeeper_model::{ClusterVersion, Intent, Phrase, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, SyncTarget, Wait};
 use treekeeper_status::observation::Records;
 use treekeeper_sync::action::Overrides;
@@ -140,7 +140,7 @@ pub(crate) fn stopped(
     let why = "the cluster was stopped when this sync began".to_owned();
     clearance.overrides.force.stop = false;
     clearance.gates.unrepairable = Some(why.clone());
-    clearance.gates.closed = Some((why, LiftBlocker::Promotion(None)));
+    clearance.gates.closed = Some((why.into(), LiftBlocker::Promotion(None)));
     Some(clearance)
 }
 
@@ -267,17 +267,17 @@ fn unreadable_pauses(
     request: &SyncRequest,
     trigger: &Trigger,
     evidence: &Evidence,
-) -> Result<Option<(String, LiftBlocker)>, Problem> {
+) -> Result<Option<(Phrase, LiftBlocker)>, Problem> {
     match (trigger, evidence.records.pauses.fault(), &evidence.rules.section) {
         // A changed ACL sends no event, so the daemon may have missed a pause since it last read the cluster.
         (Trigger::LeaderPoll(_), Some(fault), _) if request.mode == Mode::Apply => return Err(fault.into()),
-        (Trigger::Promotion(_), Some(fault), Some(cluster)) => {
+        (Trigger::Promotion(_), Some(fault), Some(_)) => {
             let why = format!("automatic syncs are held until the pauses can be read ({fault})");
-            return Ok(Some((why, LiftBlocker::UnreadStops(cluster.clone()))));
+            return Ok(Some((why.into(), LiftBlocker::UnreadStops)));
         }
         (_, Some(fault), _) if request.obeys_pauses(trigger) => {
             let why = format!("a sync that names no commit is held until the pauses can be read ({fault})");
-            return Ok(Some((why, LiftBlocker::UnreadStops("this cluster".to_owned()))));
+            return Ok(Some((why.into(), LiftBlocker::UnreadStops)));
         }
         _ => {}
     }
@@ -285,7 +285,7 @@ fn unreadable_pauses(
     let wait = evidence
         .fleet()
         .and_then(|(facts, member)| facts.unread_stops(member));
-    Ok(wait.map(|wait| (wait.to_string(), remedy(&wait))))
+    Ok(wait.map(|wait| (wait.phrase(), remedy(&wait))))
 }
 
 /// Returns the blocker of a target that has to wait.
@@ -335,7 +335,7 @@ fn withheld(
 /// Returns the next step for a wait that no command ends.
 fn remedy(wait: &Wait) -> LiftBlocker {
     match wait {
-        Wait::UnreadStops { cluster, .. } => LiftBlocker::UnreadStops(cluster.clone()),
+        Wait::UnreadStops { .. } => LiftBlocker::UnreadStops,
         _ => LiftBlocker::Promotion(None),
     }
 }

@@ -131,7 +131,7 @@ impl<P: Process> Daemon<P> {
         }
 
         let begins = AuditEntry {
-            result: "begins".to_owned(),
+            result: "begins".to_owned().into(),
             ..queued.entry()
         };
         self.process.announce(Notice::Action(Box::new(begins))).await;

@@ -22,7 +22,7 @@ const WRITE_MAX: Duration = Duration::from_secs(3);
 /// # Errors
 /// Fails on NoAuth, a lost session, or a timeout after 3 s.
 pub async fn record(session: &impl ClusterClient, entry: &AuditEntry) -> Result<(), Problem> {
-    let data = serde_json::to_vec(entry).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+    let data = entry.to_bytes();
     in_time(
         &session.runtime(),
         append_audit(session, &entry.id, &data, !entry.is_pending()),
@@ -169,5 +169,5 @@ async fn read(session: &impl ClusterClient, id: Option<&str>) -> Result<AuditRep
 }
 
 fn decode(node: &ReadNode) -> Option<AuditEntry> {
-    serde_json::from_slice(&node.data).ok()
+    AuditEntry::parse(&node.data)
 }

@@ -191,7 +191,10 @@ impl RequestContext {
             plan.refusal = ruling(&request, &facts)
                 .err()
                 .map(|problem| problem.message().to_owned());
-            plan.warnings = warnings(&request, &facts);
+            let shown = warnings(&request, &facts)
+                .into_iter()
+                .map(|warning| self.fleet.concealed(&warning));
+            plan.warnings = shown.map(String::from).collect();
         }
         Ok((commit, plan))
     }
@@ -220,10 +223,11 @@ impl RequestContext {
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(caller, &facts, &resolved, role)?;
         let entry = self.fleet.grant(new_action_id(), resolved, facts).await?;
+        let entry = entry.concealed(self.fleet.hidden());
         let problem = match entry.state {
             ActionState::Succeeded => None,
-            ActionState::Refused => Some(Problem::refused(&entry.result)),
-            _ => Some(Problem::error(&entry.result)),
+            ActionState::Refused => Some(Problem::refused(entry.result.clone())),
+            _ => Some(Problem::error(entry.result.clone())),
         };
         Ok(Submitted { entry, problem })
     }

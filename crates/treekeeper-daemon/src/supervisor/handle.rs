@@ -250,7 +250,7 @@ impl Handle {
     pub fn activity(&self) -> ActivityReport {
         let mut activities = self.journal.activities();
         for activity in &mut activities {
-            self.hidden.conceal(&mut activity.text);
+            activity.text = self.hidden.phrase(&activity.text);
         }
         ActivityReport { activities }
     }

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use treekeeper_controller::changes::{Changes, Topic};
 use treekeeper_controller::signal::{Receiver, Signal};
-use treekeeper_model::{printable, utc};
+use treekeeper_model::{Phrase, printable, utc};
 use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_sync::operation::Timestamp;
@@ -20,7 +20,7 @@ const ACTIONS_MAX: usize = 100;
 pub struct Note {
     pub kind: ActivityKind,
     /// One sentence; safe to print.
-    pub text: String,
+    pub text: Phrase,
     pub by: Option<String>,
     pub order: Option<String>,
     pub commit: Option<String>,
@@ -30,7 +30,7 @@ pub struct Note {
 
 impl Note {
     /// Returns a note of an activity that no operator requested.
-    pub fn new(kind: ActivityKind, text: impl Into<String>) -> Note {
+    pub fn new(kind: ActivityKind, text: impl Into<Phrase>) -> Note {
         Note {
             kind,
             text: text.into(),
@@ -47,7 +47,7 @@ impl Note {
             by: Some(printable(&entry.by).into_owned()),
             order: Some(entry.id.clone()),
             commit: entry.commit.clone(),
-            ..Note::new(ActivityKind::Order, sentence(&entry.sentence()))
+            ..Note::new(ActivityKind::Order, sentence(entry.sentence()))
         }
     }
 }
@@ -144,15 +144,13 @@ impl Journal {
 }
 
 /// Returns a text as a sentence; a commit or a path at its beginning stays as it is.
-pub(super) fn sentence(text: &str) -> String {
-    let text = text.trim_end_matches('.');
+pub(super) fn sentence(text: impl Into<Phrase>) -> Phrase {
+    let text = text.into().with_full_stop();
     let first = text.split(' ').next().unwrap_or_default();
     if first.contains(|character: char| character.is_ascii_digit()) {
-        return format!("{text}.");
+        return text;
     }
-    let mut rest = text.chars();
-    let first = rest.next().map(|first| first.to_uppercase().to_string());
-    format!("{}{}.", first.unwrap_or_default(), rest.as_str())
+    text.with_capital()
 }
 
 #[cfg(test)]
@@ -179,7 +177,7 @@ mod tests {
             journal.note(Note::new(ActivityKind::Sync, number.to_string()));
         }
         let kept = journal.activities();
-        assert_eq!((kept.len(), kept[0].text.as_str()), (KEPT_MAX, "1"));
+        assert_eq!((kept.len(), &*kept[0].text), (KEPT_MAX, "1"));
         assert!(kept.windows(2).all(|pair| pair[0].id < pair[1].id));
         assert_eq!(changes.get().since(before), [Topic::Activity]);
     }

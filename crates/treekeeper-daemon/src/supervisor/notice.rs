@@ -1,7 +1,7 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_controller::daemon::Notice;
-use treekeeper_model::listed;
+use treekeeper_model::{listed, phrase};
 use treekeeper_reconciler::Role;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_report::summary;
@@ -22,7 +22,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Log(_) | Notice::RolledBack(_) | Notice::Retried(_) => None,
         Notice::Withheld(commit, wait) => Some(Note::new(
             ActivityKind::Sync,
-            format!("Holding back {commit:.12}: {wait}."),
+            phrase!("Holding back {}: {}.", commit, wait.phrase()),
         )),
         Notice::Judged(verdict) => {
             let kind = if verdict.is_rejected() {
@@ -54,9 +54,9 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Healed(receipt) => {
             let mut note = of_receipt(receipt)?;
             if let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) {
-                note.text = summary::applied(receipt, plan, "Healed");
+                note.text = summary::applied(receipt, plan, "Healed").into();
             } else if let Some(why) = Attempt::of(receipt, Command::Serve).reasons.first() {
-                note.text = sentence(&format!("the drift was not healed: {why}"));
+                note.text = sentence(phrase!("the drift was not healed: {}", why));
             }
             note.kind = ActivityKind::Heal;
             Some(note)
@@ -74,8 +74,11 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
         // The journal records actions together with their outcomes.
         Notice::Action(_) => None,
-        Notice::Unguarded(why) => Some(Note::new(ActivityKind::Refusal, sentence(why))),
-        Notice::Unreachable(problem) => Some(Note::new(ActivityKind::Failure, sentence(problem.message()))),
+        Notice::Unguarded(why) => Some(Note::new(ActivityKind::Refusal, sentence(why.clone()))),
+        Notice::Unreachable(problem) => Some(Note::new(
+            ActivityKind::Failure,
+            sentence(problem.failure().message.clone()),
+        )),
     }
 }
 
@@ -87,7 +90,7 @@ pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<No
     {
         notes.push(Note::new(
             ActivityKind::Failure,
-            sentence(&format!("ALL STOP, {origin}")),
+            sentence(phrase!("ALL STOP, {}", origin)),
         ));
     }
     for condition in new
@@ -98,7 +101,7 @@ pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<No
         if let Some(next) = condition.blocked() {
             notes.push(Note {
                 commit: next.commit.as_ref().map(ToString::to_string),
-                ..Note::new(ActivityKind::Refusal, sentence(&condition.message()))
+                ..Note::new(ActivityKind::Refusal, sentence(condition.message()))
             });
         }
     }
@@ -109,16 +112,19 @@ fn of_receipt(receipt: &Receipt) -> Option<Note> {
     let ending = Attempt::of(receipt, Command::Serve);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());
-    let reason = ending.reasons.first().map_or("", |reason| reason);
+    let reason = ending.reasons.first().cloned().unwrap_or_default();
     let (kind, text) = match &receipt.outcome {
         Outcome::InSync | Outcome::Planned => return None,
         Outcome::Applied => {
             let plan = receipt.plan.as_ref()?;
-            (ActivityKind::Sync, summary::applied(receipt, plan, "Synced"))
+            (
+                ActivityKind::Sync,
+                summary::applied(receipt, plan, "Synced").into(),
+            )
         }
         Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) | Outcome::Invalid(_) => (
             ActivityKind::Refusal,
-            sentence(&format!("{commit} is not deployed: {reason}")),
+            sentence(phrase!("{} is not deployed: {}", commit, reason)),
         ),
         Outcome::Failed(_) | Outcome::Unknown(_) => (ActivityKind::Failure, sentence(reason)),
     };

@@ -346,8 +346,10 @@ impl Preview {
             let next = retried.and_then(|facts| {
                 facts.sync_target(facts.member(&self.cluster.name)?, None, Timestamp::now())
             });
-            self.waits
-                .extend(next.as_ref().and_then(|next| Some(next.wait.as_ref()?.phrase())));
+            self.waits.extend(
+                next.as_ref()
+                    .and_then(|next| Some(self.cluster.handle.hidden.phrase(&next.wait.as_ref()?.phrase()))),
+            );
             let commit = next.as_ref().map_or(&request.commit, |next| &next.commit);
             return plan(SyncPreview::of_grant(request.action, commit)).await;
         }

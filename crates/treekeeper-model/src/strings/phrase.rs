@@ -1,9 +1,10 @@
 //! Text whose commands, commits, times and quotations stay data, so that each front end can render them in its own way.
 
+use crate::{NAMED_MAX, listed};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -51,6 +52,23 @@ pub enum SpanKind {
     Name,
     /// A person's reason, which is never abridged, but may repeat a quotation.
     Reason,
+    /// A part of the fleet, which a reader with a limited token may not know.
+    Place(Place),
+}
+
+/// The stage or the clusters that a text names.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Place {
+    Stage(String),
+    Clusters(Vec<String>),
+}
+
+/// A stage or a list of clusters in a text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlaceSpan {
+    bytes: Range<usize>,
+    place: Place,
 }
 
 /// A commit in a text.
@@ -143,6 +161,23 @@ impl Phrase {
         Phrase::default().with(&format!("{id:.12}"), SpanKind::Commit(id.to_owned()))
     }
 
+    /// Returns `stage NAME`.
+    pub fn stage(name: &str) -> Phrase {
+        Phrase::default().with(
+            &format!("stage {name}"),
+            SpanKind::Place(Place::Stage(name.to_owned())),
+        )
+    }
+
+    /// Returns the first names of a list of clusters.
+    pub fn clusters(names: &[impl AsRef<str>]) -> Phrase {
+        let names = Vec::from_iter(names.iter().map(|name| name.as_ref().to_owned()));
+        Phrase::default().with(
+            &listed(&names, NAMED_MAX),
+            SpanKind::Place(Place::Clusters(names)),
+        )
+    }
+
     /// Returns a time that is written as RFC 3339.
     pub fn time(time: &str) -> Phrase {
         Phrase::default().with(time, SpanKind::Time)
@@ -168,9 +203,28 @@ impl Phrase {
             )
         });
         let commits = commits.iter().map(|span| (span.at, Phrase::commit(&span.id)));
+        Phrase::of_pieces(text, commands.chain(commits))
+    }
 
+    /// Returns a phrase that was stored, with its commands and the names in it.
+    pub fn with_places(&self, places: &[PlaceSpan]) -> Phrase {
+        let piece = |at, text, kind| (at, Phrase::default().with(text, kind));
+        let own = self.ranges().filter(|(_, kind)| **kind != SpanKind::Words);
+        let own = own.map(|(bytes, kind)| piece(bytes.start, &self.text[bytes], kind.clone()));
+        let places = places.iter().filter_map(|PlaceSpan { bytes, place }| {
+            Some(piece(
+                bytes.start,
+                self.text.get(bytes.clone())?,
+                SpanKind::Place(place.clone()),
+            ))
+        });
+        Phrase::of_pieces(&self.text, own.chain(places))
+    }
+
+    /// Returns a text in which each piece stands at its offset, if the text has it there.
+    fn of_pieces(text: &str, pieces: impl Iterator<Item = (usize, Phrase)>) -> Phrase {
         let mut phrase = Phrase::default();
-        for (at, piece) in BTreeMap::from_iter(commands.chain(commits)) {
+        for (at, piece) in BTreeMap::from_iter(pieces) {
             if let Some(words) = text.get(phrase.len()..at)
                 && text[at..].starts_with(&piece.text)
             {
@@ -201,6 +255,15 @@ impl Phrase {
             _ => None,
         };
         self.spans.iter().filter_map(commit).collect()
+    }
+
+    /// Returns the names of stages and clusters, for storing them beside the text.
+    pub fn places(&self) -> Vec<PlaceSpan> {
+        let place = |(bytes, span): (Range<usize>, &SpanKind)| match span.clone() {
+            SpanKind::Place(place) => Some(PlaceSpan { bytes, place }),
+            _ => None,
+        };
+        self.ranges().filter_map(place).collect()
     }
 
     /// Appends a stretch of text.
@@ -246,14 +309,20 @@ impl Phrase {
 
     /// Returns each stretch of the text with its kind.
     pub fn pieces(&self) -> impl Iterator<Item = (&str, &SpanKind)> {
+        self.ranges().map(|(bytes, span)| (&self.text[bytes], span))
+    }
+
+    fn ranges(&self) -> impl Iterator<Item = (Range<usize>, &SpanKind)> {
         let ends = self
             .spans
             .iter()
             .skip(1)
             .map(|(at, _)| *at)
             .chain([self.text.len()]);
-        let spans = self.spans.iter().zip(ends);
-        spans.map(|((at, span), end)| (&self.text[*at..end], span))
+        self.spans
+            .iter()
+            .zip(ends)
+            .map(|((at, span), end)| (*at..end, span))
     }
 
     /// Returns the phrase with each stretch replaced for which `replacement` has a phrase.
@@ -271,10 +340,11 @@ impl Phrase {
         self.replacing(|text, span| Some(Phrase::default().with(&printable(text), span.clone())))
     }
 
-    /// Returns the first bytes of the phrase. A stretch that is cut becomes plain text.
+    /// Returns the first bytes of the phrase. A stretch that is cut becomes plain text, unless it has names.
     pub fn truncated(&self, bytes: usize) -> Phrase {
         self.pieces().fold(Phrase::default(), |phrase, (text, span)| {
             match text.get(..bytes - phrase.len()) {
+                Some(start) if matches!(span, SpanKind::Place(_)) => phrase.with(start, span.clone()),
                 Some(start) if start != text => phrase.words(start),
                 _ => phrase.with(text, span.clone()),
             }
@@ -292,11 +362,16 @@ impl Phrase {
     }
 
     /// Capitalizes the phrase, unless it starts with something other than a plain word, such as a commit id.
-    pub fn capitalized(mut self) -> Phrase {
+    pub fn capitalized(self) -> Phrase {
         let word = self.text.split(' ').next().unwrap_or_default();
         // A stored reason can begin with a short id.
         let is_word = word.bytes().all(|byte| byte.is_ascii_lowercase()) && word.len() != 12;
-        if is_word && let Some(initial) = self.text.get_mut(..1) {
+        if is_word { self.with_capital() } else { self }
+    }
+
+    /// Returns the phrase with its first letter in upper case.
+    pub fn with_capital(mut self) -> Phrase {
+        if let Some(initial) = self.text.get_mut(..1) {
             initial.make_ascii_uppercase();
         }
         self

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
-use treekeeper_model::printable;
+use treekeeper_model::{Phrase, printable};
 
 /// The kind of an activity.
 #[derive(
@@ -43,7 +43,7 @@ pub struct Activity {
     pub at: String,
     pub kind: ActivityKind,
     /// One sentence.
-    pub text: String,
+    pub text: Phrase,
     /// The requester, if an operator caused the activity.
     pub by: Option<String>,
     /// The id of the related action.
@@ -87,7 +87,7 @@ mod tests {
             id: 7,
             at: "2026-01-02T03:04:05Z".to_owned(),
             kind,
-            text: text.to_owned(),
+            text: text.to_owned().into(),
             by: by.map(str::to_owned),
             order: None,
             commit: None,

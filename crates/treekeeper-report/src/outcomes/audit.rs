@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
-use treekeeper_model::{CommandSpan, Phrase, Reason, counted, printable, utc};
+use treekeeper_model::{CommandSpan, Phrase, PlaceSpan, Reason, counted, phrase, printable, utc};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_secrets::{masked_reason, masked_text};
 use treekeeper_status::outcome::OutcomeWord;
@@ -35,7 +35,7 @@ pub struct AuditEntry {
     pub reason: Option<Reason>,
     pub state: ActionState,
     /// The result, or the reason for the failure, in one sentence.
-    pub result: String,
+    pub result: Phrase,
     /// RFC 3339.
     pub finished_at: Option<String>,
     /// The exit code that the local command has for this outcome.
@@ -48,6 +48,9 @@ pub struct AuditEntry {
     /// The messages that the local command would print.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<Message>,
+    /// Whether an earlier release has stored the entry, so that the names in its texts are not marked.
+    #[serde(skip)]
+    pub is_unmarked: bool,
 }
 
 /// A line that a command prints.
@@ -56,10 +59,19 @@ pub struct Message {
     /// `error`, `refused`, `warning`, `hint` or `note`.
     pub kind: String,
     pub code: Option<String>,
-    pub text: String,
+    pub text: Phrase,
     /// The commands in the text, to which a client adds its own options.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandSpan>,
+}
+
+/// An entry as its znode has it.
+#[derive(Serialize, Deserialize)]
+struct StoredEntry {
+    #[serde(flatten)]
+    entry: AuditEntry,
+    /// The names in the result, and in each message.
+    places: Option<Vec<Vec<PlaceSpan>>>,
 }
 
 /// The audit log.
@@ -106,12 +118,13 @@ impl AuditEntry {
             request: stored(request),
             reason: reason.map(masked_reason),
             state: ActionState::Pending,
-            result: "queued for the leader".to_owned(),
+            result: "queued for the leader".into(),
             finished_at: None,
             exit_code: None,
             commit: None,
             backup: None,
             messages: Vec::new(),
+            is_unmarked: false,
         }
     }
 
@@ -143,7 +156,7 @@ impl AuditEntry {
         }
         AuditEntry {
             state: conclusion.state,
-            result: cut(&conclusion.result),
+            result: cut_phrase(&conclusion.result),
             finished_at: Some(utc(at)),
             exit_code: Some(conclusion.exit as u8),
             commit: conclusion.commit.as_ref().map(ToString::to_string),
@@ -171,16 +184,45 @@ impl AuditEntry {
         }
     }
 
-    /// Returns the entry without the hidden names in its result and its messages.
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let texts = [&self.result]
+            .into_iter()
+            .chain(self.messages.iter().map(|message| &message.text));
+        let stored = StoredEntry {
+            entry: self.clone(),
+            places: Some(texts.map(Phrase::places).collect()),
+        };
+        serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("an entry is plain JSON"))
+    }
+
+    /// Parses a stored entry.
+    pub fn parse(data: &[u8]) -> Option<AuditEntry> {
+        let StoredEntry { mut entry, places } = serde_json::from_slice(data).ok()?;
+        entry.is_unmarked = places.is_none();
+
+        let mut places = places.into_iter().flatten();
+        entry.result = entry.result.with_places(&places.next().unwrap_or_default());
+        for (message, places) in entry.messages.iter_mut().zip(places) {
+            message.text = Phrase::restored(&message.text, &message.commands, &[]).with_places(&places);
+        }
+        Some(entry)
+    }
+
+    /// Returns the entry without the hidden names. If its names are not marked, only its state tells the outcome.
     #[must_use]
     pub fn concealed(&self, hidden: &HiddenNames) -> AuditEntry {
         let mut entry = self.clone();
-        hidden.conceal(&mut entry.result);
+        if self.is_unmarked && !hidden.is_empty() {
+            entry.result = self.state.into_str().into();
+            entry.messages.clear();
+        }
+
+        entry.result = hidden.phrase(&entry.result);
         for message in &mut entry.messages {
+            message.text = hidden.phrase(&message.text);
             // The commands move with the text.
-            let shown = hidden.phrase(&Phrase::restored(&message.text, &message.commands, &[]));
-            message.commands = shown.commands();
-            message.text = shown.into();
+            message.commands = message.text.commands();
         }
         entry
     }
@@ -224,16 +266,15 @@ impl AuditEntry {
     }
 
     /// Returns the request, its reason and its result; safe to print.
-    pub fn sentence(&self) -> String {
+    pub fn sentence(&self) -> Phrase {
         let reason = self.reason.as_ref().map(|reason| format!(" ({reason})"));
-        let text = format!("{}{}: {}", self.request, reason.unwrap_or_default(), self.result);
-        printable(&text).into_owned()
+        phrase!("{}{}: {}", self.request, reason.unwrap_or_default(), self.result).printable()
     }
 
     /// Formats the entry with its messages; safe to print.
     pub fn details(&self, reader: &Invocation) -> String {
         let mut text = self.text();
-        for message in self.lines().iter().filter(|line| line.text() != self.result) {
+        for message in self.lines().iter().filter(|line| line.text() != &*self.result) {
             text.extend(
                 reader
                     .complete(&message.phrase())
@@ -277,7 +318,7 @@ impl Message {
         let mut message = Message::whole(line);
         // A command that is cut could do something else.
         if message.commands.is_empty() {
-            message.text = cut(&message.text);
+            message.text = cut_phrase(&message.text);
         }
         message
     }
@@ -293,7 +334,7 @@ impl Message {
         Message {
             kind: kind.to_owned(),
             code: code.map(|code| code.as_str().to_owned()),
-            text: line.text().to_owned(),
+            text: line.phrase(),
             commands: line.phrase().commands(),
         }
     }
@@ -332,9 +373,13 @@ fn stored(text: &str) -> String {
 }
 
 fn cut(text: &str) -> String {
+    cut_phrase(&text.to_owned().into()).into()
+}
+
+fn cut_phrase(text: &Phrase) -> Phrase {
     match text.char_indices().nth(TEXT_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
+        Some((end, _)) => text.truncated(end).words("..."),
+        None => text.clone(),
     }
 }
 

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
-use treekeeper_model::Revision;
+use treekeeper_model::{Phrase, Revision};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_status::outcome::reasons;
 use treekeeper_sync::intervention::Ending;
@@ -32,7 +32,7 @@ pub struct Conclusion {
     pub state: ActionState,
     pub exit: Exit,
     /// The result, or the reason for the failure, in one sentence.
-    pub result: String,
+    pub result: Phrase,
     pub lines: Vec<Line>,
     /// The commit that the action deployed, or tried to deploy.
     pub commit: Option<Revision>,
@@ -62,7 +62,7 @@ impl Conclusion {
                 _ => ActionState::Failed,
             },
             exit,
-            result: result.map_or("", Line::text).to_owned(),
+            result: result.map(Line::phrase).unwrap_or_default(),
             lines,
             commit: None,
             backup: None,
@@ -94,21 +94,14 @@ impl Conclusion {
 
         // The result of a success is the last line before those of the reloads and commands.
         let done = lines.len() - summary::followed_up(receipt).len();
-        let last = lines[..done]
-            .last()
-            .map_or("Nothing to do.", Line::text)
-            .to_owned();
+        let last = lines[..done].last().map_or("Nothing to do.".into(), Line::phrase);
 
         lines.extend(follow_up::errors(receipt));
         // `result` is the one-line summary. For invalid files, it is their first error.
         let mut ended = Conclusion::new(Exit::of_receipt(receipt), lines);
         match &receipt.outcome {
             Outcome::Invalid(_) => {
-                ended.result = reasons::sentences(receipt)
-                    .into_iter()
-                    .next()
-                    .unwrap_or_default()
-                    .into();
+                ended.result = reasons::sentences(receipt).into_iter().next().unwrap_or_default();
             }
             _ if ended.exit == Exit::Done => ended.result = last,
             _ => {}

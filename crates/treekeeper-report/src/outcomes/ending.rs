@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Remedy, Retry};
-use treekeeper_model::{Allowed, Phrase, Revision};
+use treekeeper_model::{Allowed, Phrase, Revision, phrase};
 use treekeeper_plan::saved::StaleItem;
 use treekeeper_reconciler as reconciler;
 use treekeeper_status::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
@@ -306,7 +306,7 @@ pub(crate) fn would_be_refused(receipt: &Receipt, command: Command) -> Vec<Line>
 pub(crate) fn listing(heading: &str, blockers: &[Blocker]) -> Vec<Line> {
     let mut lines = vec![Line::Text(heading.to_owned())];
     for Reason { code, text, details } in reasons(blockers) {
-        lines.push(Line::Text(format!("  - [{code}] {text}")));
+        lines.push(Line::Note(phrase!("  - [{}] {}", code.as_str(), text)));
         lines.extend(details.iter().map(|line| Line::Text(format!("    {line}"))));
     }
     lines

@@ -128,9 +128,6 @@ impl MaskedPlan {
         for warning in &mut receipt.warnings {
             *warning = hidden.phrase(warning);
         }
-        for step in receipt.guidance.next_steps.iter_mut().flatten() {
-            hidden.conceal(&mut step.text);
-        }
         plan
     }
 

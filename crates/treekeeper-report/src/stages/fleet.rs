@@ -86,11 +86,14 @@ impl FleetReport {
             all
         };
 
+        let hidden = facts.hidden_names();
         let stage = |view: StageView| {
             let clusters = statuses_of(Some(&view));
             StageReport {
                 name: Some(facts.stages[view.index].name.clone()),
-                sentence: sentence(facts, view.index, &view.decision, &clusters).words("."),
+                sentence: hidden
+                    .phrase(&sentence(facts, view.index, &view.decision, &clusters))
+                    .words("."),
                 commit: view.decision.commit,
                 unapproved: view.decision.unapproved,
                 stuck: false,
@@ -300,15 +303,17 @@ pub(super) fn in_fleet(
     member: &Member,
     view: Option<&StageView>,
 ) -> ClusterStatus {
-    status.amended(|known| {
-        if let Some(view) = view {
-            known.note_outlook(&view.outlook(member));
-        }
-        known.is_stop_due = facts.stop_due(member).is_some();
-        if let Some(Unavailable::Unreachable(why)) = &member.unavailable {
-            known.outage = Some(why.clone());
-        }
-    })
+    status
+        .amended(|known| {
+            if let Some(view) = view {
+                known.note_outlook(&view.outlook(member));
+            }
+            known.is_stop_due = facts.stop_due(member).is_some();
+            if let Some(Unavailable::Unreachable(why)) = &member.unavailable {
+                known.outage = Some(why.clone());
+            }
+        })
+        .concealed(&facts.hidden_names())
 }
 
 /// Returns the notification that a commit waits for an approval.
@@ -424,7 +429,6 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
     };
 
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
-    let rejected = rejected.map(|rejection| facts.hidden_names().rejection(rejection));
     let needs_retry = |(_, status): &MemberStatus| {
         matches!(
             status.steps().first().and_then(|step| step.run()),
@@ -445,7 +449,10 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
         }
         (_, _, Some(rejection)) => phrase!("Waiting for a new commit: {} {}", tip, rejection),
         _ => match stage.checked_sub(1) {
-            Some(before) => phrase!("Waiting for a newer commit to pass {}", facts.stage_title(before)),
+            Some(before) => phrase!(
+                "Waiting for a newer commit to pass {}",
+                Phrase::stage(&facts.stages[before].name)
+            ),
             None => "Waiting for a new commit".into(),
         },
     }

@@ -203,6 +203,7 @@ impl CommitProgress {
 impl StageProgress {
     /// Returns a commit's progress in one stage. `is_skipped` means that the commit will never pass the previous stage.
     fn of(facts: &Facts, view: &StageView, commit: &Revision, is_skipped: bool) -> StageProgress {
+        let hidden = facts.hidden_names();
         let mut needs_approval = false;
         let mut cluster = |member: &Member| {
             let (state, detail) = match member.verdict(commit) {
@@ -218,7 +219,7 @@ impl StageProgress {
             ClusterProgress {
                 name: member.name.clone(),
                 state,
-                detail,
+                detail: hidden.phrase(&detail),
                 checks: member
                     .verdict(commit)
                     .map(|it| it.checks.clone())
@@ -250,7 +251,7 @@ impl StageProgress {
         StageProgress {
             name: facts.stages[view.index].name.clone(),
             state,
-            detail,
+            detail: hidden.phrase(&detail),
             needs_approval,
             clusters,
         }
@@ -376,7 +377,11 @@ fn without_verdict(
         (_, Some(newer)) => return superseded(newer),
         (Some(Wait::OtherCommit { commit: other, .. }), _) if is_newer(&other) => return superseded(other),
         (Some(Wait::NotPassed { stage }), _) if is_skipped => {
-            let stage = stage.as_deref().unwrap_or(ANOTHER_STAGE);
+            let stage = if facts.hidden_names().has_stage(stage) {
+                ANOTHER_STAGE
+            } else {
+                stage
+            };
             return (
                 CommitState::Superseded,
                 phrase!("the commit was superseded by a newer commit in {}", stage),

@@ -56,7 +56,7 @@ pub struct Admission {
     /// Why a repair of the deployed commit is refused.
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.
-    pub closed: Option<(String, LiftBlocker)>,
+    pub closed: Option<(Phrase, LiftBlocker)>,
     /// Why this configuration may not sync the cluster, each reason with its remedy.
     pub unguarded: Vec<(String, LiftBlocker)>,
     /// The recorded safeguards that this configuration lacks. The operation honors them as far as it can.
@@ -109,8 +109,9 @@ impl Admission {
         // has the tree of a failed commit. `lift` selects the remedy that the operator is shown.
         if intent != Intent::Rollback {
             let closed = self.closed.as_ref().map(|(why, lift)| Withheld {
+                commit: commit.clone(),
+                why: why.clone(),
                 lift: lift.clone(),
-                ..refused(why)
             });
             if self
                 .named_failure

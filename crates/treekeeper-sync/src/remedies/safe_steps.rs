@@ -107,8 +107,8 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             command,
         ),
         LiftBlocker::OutsideStages => "use the configuration that defines the stages".into(),
-        LiftBlocker::UnreadStops(cluster) => format!(
-            "in {cluster}, grant read permission on {PAUSES_PATH}; if that znode is damaged, delete it and \
+        LiftBlocker::UnreadStops => format!(
+            "grant read permission on {PAUSES_PATH} in that cluster; if the znode is damaged, delete it and \
              repeat any stop or pause that still applies"
         ),
         LiftBlocker::Veto => "fix the problem that the command reports, or change [[before_sync]] in the \

@@ -320,7 +320,7 @@ async fn all_warnings(draft: &Draft, previews: &[Preview]) -> Vec<Phrase> {
         all.push("all hosts deploy this commit, even those that run a newer one".into());
     }
     if let Some(request) = &draft.on_commit {
-        all.extend(warnings(request, &draft.facts).into_iter().map(Phrase::from));
+        all.extend(warnings(request, &draft.facts));
         all.extend(
             draft
                 .context

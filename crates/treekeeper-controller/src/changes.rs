@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn newer_timestamp_alone_changes_no_topic() {
         let old = ClusterStatus::of(&StatusInputs::default());
-        let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
+        let new = old.amended(|known| known.tree.compared_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);
         let commit = treekeeper_model::Revision::parse(&"feed".repeat(10)).unwrap();
         let new = old.amended(|known| known.note_newest(&commit, Timestamp::UNIX_EPOCH));

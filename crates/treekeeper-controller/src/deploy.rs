@@ -264,7 +264,7 @@ async fn note_files(
     // An `OBSTACLE` error is caused by the live tree and can go away, so it does not make the files invalid.
     let ended = Attempt::of(receipt, Command::Sync);
     let is_invalid = ended.needs_another_commit && !ended.codes.contains(&Code::OBSTACLE);
-    let error = if is_invalid { ended.reasons.first() } else { None };
+    let error = if is_invalid { ended.errors.first() } else { None };
     // A successful plan lifts this cluster's earlier rejection of the files.
     let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
     if error.is_some() || is_cleared {

@@ -62,16 +62,16 @@ pub async fn attribute(service: &impl Service, known: &mut StatusInputs) {
         && let Some((since, failed)) = status.failed_range()
     {
         let found = service.failed_change(since, failed).await;
-        known.change = Some(found.unwrap_or_else(|| FailedChange::unknown(since, failed)));
+        known.recovery.change = Some(found.unwrap_or_else(|| FailedChange::unknown(since, failed)));
     }
 
-    let compared = known.relapse.as_ref().map(|(compared, _)| compared);
+    let compared = known.recovery.relapse.as_ref().map(|(compared, _)| compared);
     if let Some(comparison) = status.relapse_comparison()
         && compared != Some(&comparison)
     {
         let comparing = service.recurrence(&comparison);
         let recurrence = service.runtime().within(PLAN_MAX, comparing).await;
-        known.relapse = Some((comparison, recurrence.and_then(Result::ok).flatten()));
+        known.recovery.relapse = Some((comparison, recurrence.and_then(Result::ok).flatten()));
     }
 }
 

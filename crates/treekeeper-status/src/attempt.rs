@@ -32,8 +32,11 @@ pub struct Attempt {
     /// See [`Gates::asked`](treekeeper_sync::operation::Gates::asked).
     pub asked: Arc<Asked>,
     pub plan: Option<PlanFacts>,
-    /// The messages about the blockers or the error, and their codes.
-    pub reasons: Vec<Phrase>,
+    /// The cluster's commit when it began, unless it could not read the cluster.
+    pub found: Option<Option<Revision>>,
+    /// Why it has failed, unless a gate has refused it.
+    pub errors: Vec<Phrase>,
+    /// The codes of the blockers or the errors.
     pub codes: Vec<Code>,
     /// Whether only another commit can fix the error.
     pub needs_another_commit: bool,
@@ -71,10 +74,31 @@ impl Attempt {
             blockers: receipt.found_blockers().to_vec(),
             asked: Arc::clone(&receipt.gates.asked),
             plan: PlanFacts::of(receipt),
-            reasons: reasons::sentences(receipt),
+            found: receipt
+                .before
+                .from
+                .as_ref()
+                .map(|_| receipt.before.last_synced.clone()),
+            errors: match receipt.outcome {
+                Outcome::Planned | Outcome::Refused(_) => Vec::new(),
+                _ => reasons::sentences(receipt),
+            },
             codes: reasons::codes(receipt),
             needs_another_commit: reasons::needs_another_commit(&receipt.outcome),
         }
+    }
+
+    /// Returns whether it was refused, would be, or has failed.
+    pub fn has_obstacle(&self) -> bool {
+        self.is_gated() || !self.errors.is_empty()
+    }
+
+    /// Returns the messages about the errors, or else about the blockers.
+    pub fn reasons(&self) -> Vec<Phrase> {
+        if self.errors.is_empty() {
+            return reasons::of_blockers(&self.blockers);
+        }
+        self.errors.clone()
     }
 
     /// Returns whether a gate has refused it, or would.

@@ -111,7 +111,7 @@ impl ClusterStatus {
         use Condition as Is;
 
         let message = Some(leading.message());
-        let blocker = self.blockers().first().cloned();
+        let blocker = self.blockers().into_iter().next();
         match leading {
             Is::Unreachable(_) => ("ZooKeeper is unavailable", message),
             Is::Starting => ("The daemon is starting", None),

@@ -14,24 +14,18 @@ impl ClusterStatus {
             return self;
         }
         self.amended(|known| {
-            for held in &mut known.held_back {
+            for held in &mut known.stage.held_back {
                 held.reason = hidden.phrase(&held.reason);
             }
-            if let Some(poll) = &mut known.poll {
-                Arc::make_mut(poll).conceal(hidden);
+            for (_, warning) in &mut known.stage.suspects {
+                *warning = hidden.phrase(warning);
             }
-            if let Some(rollback) = &mut known.rollback {
-                Arc::make_mut(&mut rollback.attempt).conceal(hidden);
+            if let Some(poll) = &mut known.git.poll {
+                hidden.conceal_blockers(&mut Arc::make_mut(poll).blockers);
+            }
+            if let Some(rollback) = &mut known.recovery.rollback {
+                hidden.conceal_blockers(&mut Arc::make_mut(&mut rollback.attempt).blockers);
             }
         })
-    }
-}
-
-impl Attempt {
-    fn conceal(&mut self, hidden: &HiddenNames) {
-        hidden.conceal_blockers(&mut self.blockers);
-        for reason in &mut self.reasons {
-            *reason = hidden.phrase(reason);
-        }
     }
 }

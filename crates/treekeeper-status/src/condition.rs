@@ -272,7 +272,7 @@ impl Condition {
             Self::HostsPaused => "host deploys are paused".into(),
             Self::SyncsPaused(_) => "automatic syncs are paused".into(),
             Self::HealingPaused(_) => "self-healing is paused".into(),
-            Self::Refused(attempt) => Phrase::joined(&attempt.reasons, "; "),
+            Self::Refused(attempt) => Phrase::joined(&attempt.reasons(), "; "),
             Self::Blocked(next)
             | Self::BlockedByPin(next)
             | Self::BlockedByStop(next)
@@ -381,8 +381,8 @@ impl FailedTree {
 }
 
 impl NextCommit {
-    fn reason(&self) -> Option<&Phrase> {
-        self.attempt.as_ref()?.reasons.first()
+    fn reason(&self) -> Option<Phrase> {
+        self.attempt.as_ref()?.reasons().into_iter().next()
     }
 
     fn message(&self, predicate: &str) -> Phrase {

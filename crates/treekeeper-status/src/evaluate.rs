@@ -12,6 +12,7 @@ use treekeeper_sync::gate::{Blame, Blocker, Recurrence, UndoneChange};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit, NoDaemon};
 use super::inputs::{HeldBack, StatusInputs};
+use crate::Source;
 use crate::condition::BrokenHosts;
 use crate::drift::{Drift, UnknownDrift};
 use crate::observation::DaemonPresence;
@@ -38,21 +39,23 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
     // Losing ZooKeeper ends none of these.
     if let Some(reading) = known.reading().filter(|reading| reading.stopped) {
         all.push(Condition::Stopped(reading.cluster().stop_note().cloned()));
-    } else if known.is_stop_due {
+    } else if known.stage.is_stop_due {
         all.push(Condition::StopDue);
     }
-    if known.is_stalled {
+    if known.daemon.is_stalled {
         all.push(Condition::Stalled(
-            known.obstacle().and_then(|poll| poll.reasons.first().cloned()),
+            known
+                .obstacle()
+                .and_then(|poll| poll.reasons().into_iter().next()),
         ));
     }
-    if let Some(failure) = &known.git_failure {
+    if let Some(failure) = &known.git.failure {
         all.push(Condition::GitDown(failure.clone()));
     }
-    if known.is_unconfigured {
+    if known.source == Source::UnconfiguredCommand {
         all.push(Condition::Unconfigured);
     }
-    if known.is_standby {
+    if known.daemon.is_standby {
         all.push(Condition::Standby);
     }
 
@@ -64,10 +67,10 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
 fn missing_daemon(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condition> {
     let presence = reading.observation.records.daemon;
     // A daemon counts as running, unless it may not take part in the election and knows of no leader.
-    let is_of_daemon = if known.is_standby {
-        known.leader.is_some()
+    let is_of_daemon = if known.daemon.is_standby {
+        known.daemon.leader.is_some()
     } else {
-        !known.is_complete
+        !known.is_complete()
     };
     if is_of_daemon || presence == DaemonPresence::Running {
         return None;
@@ -123,10 +126,10 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
         .failure
         .as_ref()
         .filter(|failure| failure.blame == Blame::Commit);
-    let is_suspect = |commit: &Revision| known.suspects.iter().any(|(suspect, _)| suspect == commit);
+    let is_suspect = |commit: &Revision| known.stage.suspects.iter().any(|(suspect, _)| suspect == commit);
     let live = |commit: &Revision, cause| {
         let passed = reading.ledger().and_then(|ledger| {
-            let of_stage = known.stage_target.as_ref().or(ledger.stage_target());
+            let of_stage = known.stage.target.as_ref().or(ledger.stage_target());
             let of_stage = of_stage.filter(|target| *target != commit);
             of_stage.or_else(|| ledger.way_back(is_suspect)).cloned()
         });
@@ -146,6 +149,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
         let is_named = matches!(&cause, Cause::Verdict(verdict) if verdict.change.is_some());
         FailedTree {
             change: known
+                .recovery
                 .change
                 .clone()
                 .filter(|change| change.failed == *commit && !is_named)
@@ -154,6 +158,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
             cause,
             orphans: known.state().map_or(0, |state| state.orphans.len()),
             rollback: known
+                .recovery
                 .rollback
                 .as_ref()
                 .filter(|plan| plan.attempt.commit == last_good && plan.holds_for(reading))
@@ -174,7 +179,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
         .filter(|verdict| verdict.state == VerdictState::Failed)
     {
         // A force push can remove the failed commit, after which the cluster has everything that it should.
-        let is_at_tip = known.newest.is_some() && !known.is_behind() && known.held_back.is_empty();
+        let is_at_tip = known.git.newest.is_some() && !known.is_behind() && known.stage.held_back.is_empty();
         let boxed = Box::new(verdict.clone());
         if Some(&verdict.commit) == current.as_ref() {
             all.push(Condition::Failed(live(&verdict.commit, Cause::Verdict(boxed))));
@@ -187,6 +192,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
 
     // The ledger has a copy of the stage's rejections, but only while a daemon runs.
     let of_stage = known
+        .stage
         .suspects
         .iter()
         .find(|(commit, _)| Some(commit) == current.as_ref());
@@ -205,7 +211,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
             Cause::Hosts(failed.hosts.clone()),
         )));
     }
-    all.extend(known.retry_scope.clone().map(Condition::FailedInStage));
+    all.extend(known.stage.retry_scope.clone().map(Condition::FailedInStage));
     all.extend(reading.after_sync.refusal().cloned().map(Condition::Unloaded));
     all
 }
@@ -353,15 +359,16 @@ fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     all.extend(reading.files.clone().map(Condition::OtherFiles));
     all.extend(
         known
+            .daemon
             .unguarded
             .clone()
-            .filter(|_| !known.is_standby)
+            .filter(|_| !known.daemon.is_standby)
             .map(Condition::Unguarded),
     );
-    all.extend(known.held_back.iter().cloned().map(Condition::HeldBack));
+    all.extend(known.stage.held_back.iter().cloned().map(Condition::HeldBack));
     if reading.commit.is_none() {
         all.push(Condition::NeverSynced);
-        if known.is_complete && !known.is_behind() {
+        if known.is_complete() && !known.is_behind() {
             all.push(Condition::Undeployed);
         }
     }
@@ -383,7 +390,7 @@ pub(super) fn relapse<'a>(
     known: &'a StatusInputs,
     reading: &ReadingWithDrift,
 ) -> Option<(&'a Revision, &'a Recurrence)> {
-    let (compared, recurrence) = known.relapse.as_ref()?;
+    let (compared, recurrence) = known.recovery.relapse.as_ref()?;
     if relapse_comparison(known, reading)? != *compared {
         return None;
     }
@@ -400,11 +407,11 @@ pub(super) fn relapse_comparison(known: &StatusInputs, reading: &ReadingWithDrif
     };
 
     let is_coming = |held: &&HeldBack| !matches!(held.wait, Wait::Rejected(_));
-    let commit = match known.held_back.iter().rfind(is_coming) {
+    let commit = match known.stage.held_back.iter().rfind(is_coming) {
         Some(held) => &held.commit,
         None => known
             .pending_release()
-            .or(known.newest.as_ref().map(|newest| &newest.commit))?,
+            .or(known.git.newest.as_ref().map(|newest| &newest.commit))?,
     };
     Some(Comparison {
         commit: commit.clone(),
@@ -416,10 +423,10 @@ pub(super) fn relapse_comparison(known: &StatusInputs, reading: &ReadingWithDrif
 fn next_commit(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condition> {
     let is_behind = known.is_behind();
     let next = NextCommit {
-        commit: known.newest.as_ref().map(|newest| newest.commit.clone()),
+        commit: known.git.newest.as_ref().map(|newest| newest.commit.clone()),
         attempt: known
             .obstacle()
-            .or(known.poll.as_ref().filter(|poll| poll.reasons.is_empty()))
+            .or(known.poll().filter(|poll| !poll.has_obstacle()))
             .cloned(),
     };
     let Some(poll) = known.obstacle() else {
@@ -463,8 +470,8 @@ fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     }
 
     // Only a daemon compares later. If git has been unreachable since its start, the desired tree is unknown.
-    let is_due = known.poll.is_none() || known.is_unverified || reading.commit.is_none();
-    if is_due && !known.is_complete {
+    let is_due = known.git.poll.is_none() || known.tree.is_unverified || reading.commit.is_none();
+    if is_due && !known.is_complete() {
         all.push(Condition::Observing);
     } else if let Some(released) = known.pending_release() {
         all.push(Condition::Released(released.clone()));

@@ -17,16 +17,42 @@ use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
 use crate::reading::ReadingWithDrift;
 
-/// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.
+/// The observations of a cluster, by their source. Each part has one writer, and says when it was observed.
 ///
 /// All times are in whole seconds, because reports compare and print them unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct StatusInputs {
+    pub source: Source,
     /// The cluster, and when it was read.
     pub cluster: Option<(ReadingWithDrift, Timestamp)>,
     /// The place of that reading among the readings of a daemon.
     pub read_order: ReadOrder,
-    /// The outcome of the last poll of the newest commit.
+    /// Why the cluster can't be read now.
+    pub outage: Option<String>,
+    pub git: GitFacts,
+    pub tree: TreeFacts,
+    pub stage: StageFacts,
+    pub recovery: RecoveryFacts,
+    pub daemon: DaemonFacts,
+}
+
+/// The process that has made the observations.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Source {
+    /// A daemon, which keeps them current.
+    #[default]
+    Daemon,
+    /// A daemon, once for one request.
+    Request,
+    Command,
+    /// A command on a machine that lacks the settings with which the cluster is synced and watched.
+    UnconfiguredCommand,
+}
+
+/// The results of fetches and polls.
+#[derive(Clone, Debug, Default)]
+pub struct GitFacts {
+    /// The outcome of the last poll of the newest commit; see [`StatusInputs::poll`].
     pub poll: Option<Arc<Attempt>>,
     /// The newest commit, as git last reported it.
     pub newest: Option<Newest>,
@@ -36,62 +62,78 @@ pub struct StatusInputs {
     pub unfollowed: Option<String>,
     /// When git last responded, if polls use the result of a shared fetch.
     pub fetched_at: Option<Timestamp>,
-    /// Up to when the drift is known.
-    pub drift_at: Option<Timestamp>,
-    /// Whether the tree may have changed unseen since then, so that a comparison is due.
-    pub is_unverified: bool,
-    /// The long-running task that the daemon is busy with.
-    pub busy: Option<Busy>,
-    /// Whether the running task has written a commit, and has not finished its reloads and commands.
-    pub is_deploying: bool,
-    /// Whether nothing has succeeded for so long that an operator should be told.
-    pub is_stalled: bool,
     /// How many commits the deployed commit is behind the newest.
     pub behind: Option<usize>,
-    /// Znodes that drift again after every heal.
-    pub contested: Vec<String>,
-    /// Why the last heal was refused or failed.
-    pub heal_failure: Option<String>,
-    /// Whether self-healing leaves the drift because `on_drift` is `never-overwrite`.
-    pub is_heal_withheld: bool,
+    /// Since when git has been unreachable, and why.
+    pub failure: Option<GitFailure>,
+    /// Whether the reader has asked for a fetch, which has not succeeded.
+    pub is_missed: bool,
+}
+
+/// The age of the drift in the reading.
+#[derive(Clone, Debug, Default)]
+pub struct TreeFacts {
+    /// Up to when the drift is known.
+    pub compared_at: Option<Timestamp>,
+    /// Whether the tree may have changed unseen since then, so that a comparison is due.
+    pub is_unverified: bool,
+}
+
+/// The decision of the fleet about the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StageFacts {
     /// The commit that the cluster's stage needs an approval for.
     pub unapproved: Option<Revision>,
-    /// The commits that the cluster's stage holds back, oldest first.
+    /// The commits that the stage holds back, oldest first.
     pub held_back: Vec<HeldBack>,
     /// The commit that the stage has released for the cluster, which a poll may not have seen yet.
     pub released: Option<Revision>,
-    /// The events of the cluster's stage, as a daemon knows them.
-    pub stage_news: Option<StageEvents>,
-    /// Whether a command made these observations, so that no further observation is due.
-    pub is_complete: bool,
-    /// Whether this machine lacks the settings with which the cluster is synced and watched.
-    pub is_unconfigured: bool,
-    /// Why a daemon's configuration may neither sync nor heal the cluster; safe to print.
-    pub unguarded: Option<String>,
-    /// Why the cluster can't be read now.
-    pub outage: Option<String>,
-    /// Whether another replica leads.
-    pub is_standby: bool,
-    /// The leader; safe to print.
-    pub leader: Option<String>,
-    /// Since when git has been unreachable, and why.
-    pub git_failure: Option<GitFailure>,
-    /// The same for the leader, if this replica is a standby.
-    pub leader_git_failure: Option<(String, String)>,
+    /// The events of the stage, as a daemon knows them.
+    pub news: Option<StageEvents>,
+    /// The commits of the cluster that its stage has failed or rejected, each with the warning.
+    pub suspects: Vec<(Revision, Phrase)>,
+    /// The target of a rollback of the stage that the cluster has missed.
+    pub target: Option<Revision>,
+    /// The other clusters that a retry of this cluster's failed commit affects.
+    pub retry_scope: Option<RetryScope>,
+    /// Whether other clusters store a stop that this one has not applied yet.
+    pub is_stop_due: bool,
+}
+
+/// The plans and comparisons about a failure. Each names the commits or the reading that it was made for.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveryFacts {
     /// The plan of the rollback from a failed commit that is live.
     pub rollback: Option<RollbackPlan>,
     /// The commits behind a failure that has no stored verdict.
     pub change: Option<FailedChange>,
     /// The comparison of the next commit with a change that was rolled back, and its result if both could be read.
     pub relapse: Option<(Comparison, Option<Recurrence>)>,
-    /// The commits of the cluster that its stage has failed or rejected, each with the warning.
-    pub suspects: Vec<(Revision, Phrase)>,
-    /// The target of a rollback of the stage that the cluster has missed.
-    pub stage_target: Option<Revision>,
-    /// The other clusters that a retry of this cluster's failed commit affects.
-    pub retry_scope: Option<RetryScope>,
-    /// Whether other clusters store a stop that this one has not applied yet.
-    pub is_stop_due: bool,
+}
+
+/// The present state of the daemon itself; a command has none.
+#[derive(Clone, Debug, Default)]
+pub struct DaemonFacts {
+    /// The long-running task that the daemon is busy with.
+    pub busy: Option<Busy>,
+    /// Whether the running task has written a commit, and has not finished its reloads and commands.
+    pub is_deploying: bool,
+    /// Whether nothing has succeeded for so long that an operator should be told.
+    pub is_stalled: bool,
+    /// Why the configuration may neither sync nor heal the cluster; safe to print.
+    pub unguarded: Option<String>,
+    /// Whether another replica leads.
+    pub is_standby: bool,
+    /// The leader; safe to print.
+    pub leader: Option<String>,
+    /// Since when git has been unreachable for the leader, and why, if this replica is a standby.
+    pub leader_git_failure: Option<(String, String)>,
+    /// Znodes that drift again after every heal.
+    pub contested: Vec<String>,
+    /// Why the last heal was refused or failed.
+    pub heal_failure: Option<String>,
+    /// Whether self-healing leaves the drift because `on_drift` is `never-overwrite`.
+    pub is_heal_withheld: bool,
 }
 
 /// The place of a reading among those of one daemon.
@@ -155,7 +197,55 @@ pub struct Busy {
     pub since: String,
 }
 
+impl StageFacts {
+    /// Returns the facts of a decision about the cluster's next commit and later commits.
+    pub fn of(decision: &ClusterDecision) -> StageFacts {
+        let next_commit = |is_wanted: fn(&Option<Wait>) -> bool| {
+            let next = decision.next.as_ref()?;
+            is_wanted(&next.wait).then(|| next.commit.clone())
+        };
+        let held = |target: &SyncTarget| {
+            Some(HeldBack {
+                commit: target.commit.clone(),
+                reason: target.wait.as_ref()?.phrase(),
+                wait: target.wait.clone()?,
+            })
+        };
+
+        StageFacts {
+            unapproved: next_commit(|wait| matches!(wait, Some(Wait::Approval { .. }))),
+            held_back: decision
+                .next
+                .iter()
+                .chain(&decision.held_back)
+                .filter_map(held)
+                .collect(),
+            released: next_commit(Option::is_none),
+            news: decision.news.clone(),
+            suspects: decision.suspects.clone(),
+            target: decision.stage_target.clone(),
+            retry_scope: decision.retry_scope.clone(),
+            is_stop_due: decision.is_stop_due,
+        }
+    }
+}
+
 impl StatusInputs {
+    /// Returns whether no further observation is due.
+    pub fn is_complete(&self) -> bool {
+        self.source != Source::Daemon
+    }
+
+    /// Returns the outcome of the last poll, unless the cluster has got another commit since.
+    pub fn poll(&self) -> Option<&Arc<Attempt>> {
+        let poll = self.git.poll.as_ref()?;
+        let is_outdated = match (&poll.found, self.reading()) {
+            (Some(found), Some(reading)) => *found != reading.cluster().current(),
+            _ => false,
+        };
+        (!is_outdated).then_some(poll)
+    }
+
     /// Returns treekeeper's state znode, as last read.
     pub fn state(&self) -> Option<&ClusterState> {
         self.cluster.as_ref()?.0.cluster().state.state()
@@ -173,9 +263,9 @@ impl StatusInputs {
             if let Some(commit) = &read.commit {
                 self.note_newest(commit, at);
             }
-            self.poll = None;
-            self.behind = None;
-            self.is_unverified = true;
+            self.git.poll = None;
+            self.git.behind = None;
+            self.tree.is_unverified = true;
         }
 
         self.cluster = Some((read, at));
@@ -185,9 +275,9 @@ impl StatusInputs {
 
     /// Records the newest commit that git has reported.
     pub fn note_newest(&mut self, commit: &Revision, at: Timestamp) {
-        let same = self.newest.take().filter(|newest| newest.commit == *commit);
+        let same = self.git.newest.take().filter(|newest| newest.commit == *commit);
         let (stays_at, seen_at) = same.map_or((None, at), |same| (same.stays_at, same.seen_at));
-        self.newest = Some(Newest {
+        self.git.newest = Some(Newest {
             commit: commit.clone(),
             stays_at,
             seen_at,
@@ -197,9 +287,14 @@ impl StatusInputs {
 
     /// Records the commit of a poll that is still running. The last poll's result for another commit becomes obsolete.
     pub fn note_fetched(&mut self, commit: &Revision, at: Timestamp) {
-        if self.newest.as_ref().is_none_or(|newest| newest.commit != *commit) {
-            self.poll = None;
-            self.behind = None;
+        if self
+            .git
+            .newest
+            .as_ref()
+            .is_none_or(|newest| newest.commit != *commit)
+        {
+            self.git.poll = None;
+            self.git.behind = None;
         }
         self.note_newest(commit, at);
     }
@@ -208,21 +303,22 @@ impl StatusInputs {
     pub fn record_poll(&mut self, poll: Attempt, at: Timestamp) {
         if let Some(commit) = &poll.commit {
             self.note_newest(commit, at);
-            self.newest
+            self.git
+                .newest
                 .iter_mut()
                 .for_each(|newest| newest.stays_at.clone_from(&poll.stays_at));
         }
         if poll.branch.is_some() {
-            self.branch.clone_from(&poll.branch);
-            self.unfollowed.clone_from(&poll.unfollowed);
+            self.git.branch.clone_from(&poll.branch);
+            self.git.unfollowed.clone_from(&poll.unfollowed);
         }
-        self.poll = Some(Arc::new(poll));
+        self.git.poll = Some(Arc::new(poll));
     }
 
     /// Returns the outcome of the last poll if it was not a success and its reasons still apply, as far as the cluster
     /// shows.
     pub fn obstacle(&self) -> Option<&Arc<Attempt>> {
-        let poll = self.poll.as_ref().filter(|poll| !poll.reasons.is_empty())?;
+        let poll = self.poll().filter(|poll| poll.has_obstacle())?;
         let Some((cluster, at)) = &self.cluster else {
             return Some(poll);
         };
@@ -239,34 +335,6 @@ impl StatusInputs {
         Some(&self.reading()?.observation)
     }
 
-    /// Records the stage's decision about the cluster's next commit and later commits.
-    pub fn note_outlook(&mut self, outlook: &ClusterDecision) {
-        let unapproved = outlook
-            .next
-            .as_ref()
-            .filter(|target| matches!(target.wait, Some(Wait::Approval { .. })));
-        self.unapproved = unapproved.map(|target| target.commit.clone());
-        let released = outlook.next.as_ref().filter(|next| next.wait.is_none());
-        self.released = released.map(|next| next.commit.clone());
-        self.stage_news.clone_from(&outlook.news);
-        self.suspects.clone_from(&outlook.suspects);
-        self.stage_target.clone_from(&outlook.stage_target);
-        self.retry_scope.clone_from(&outlook.retry_scope);
-        let held = |target: &SyncTarget| {
-            Some(HeldBack {
-                commit: target.commit.clone(),
-                reason: target.wait.as_ref()?.phrase(),
-                wait: target.wait.clone()?,
-            })
-        };
-        self.held_back = outlook
-            .next
-            .iter()
-            .chain(&outlook.held_back)
-            .filter_map(held)
-            .collect();
-    }
-
     /// Returns the last reading.
     pub fn reading(&self) -> Option<&ReadingWithDrift> {
         self.cluster.as_ref().map(|(reading, _)| reading)
@@ -280,7 +348,7 @@ impl StatusInputs {
     /// Returns whether a sync would deploy another commit. A commit with the same tree as the deployed commit counts as
     /// deployed.
     pub fn is_behind(&self) -> bool {
-        let Some(newest) = &self.newest else {
+        let Some(newest) = &self.git.newest else {
             return false;
         };
         let Some(reading) = self.reading() else {
@@ -294,13 +362,18 @@ impl StatusInputs {
 
     /// Returns when git last reported the newest commit.
     pub fn git_at(&self) -> Option<Timestamp> {
-        Some(self.fetched_at.unwrap_or(self.newest.as_ref()?.observed_at))
+        Some(
+            self.git
+                .fetched_at
+                .unwrap_or(self.git.newest.as_ref()?.observed_at),
+        )
     }
 
     /// Returns the commit that the stage has released, unless it is deployed.
     pub fn pending_release(&self) -> Option<&Revision> {
         let current = self.reading()?.cluster().current();
-        self.released
+        self.stage
+            .released
             .as_ref()
             .filter(|released| current.as_ref() != Some(released))
     }

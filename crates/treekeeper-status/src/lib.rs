@@ -29,12 +29,12 @@ mod without_data;
 
 use std::sync::Arc;
 
-use treekeeper_model::GitFailure;
+use treekeeper_model::{GitFailure, Phrase, Revision, phrase};
 
 pub use attempt::Attempt;
 pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
 pub use condition::{Cause, Condition, FailedTree, Kind};
-pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
+pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, Source, StageFacts, StatusInputs};
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
@@ -43,7 +43,6 @@ pub use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Phrase, Revision, phrase};
 use treekeeper_promotion::{Comparison, FailedChange, Verdict};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
@@ -145,7 +144,7 @@ impl ClusterStatus {
             .filter(|change| change.changes.is_some());
         stored
             .into_iter()
-            .chain(&self.known.change)
+            .chain(&self.known.recovery.change)
             .find(|change| (&change.since, &change.failed) == range)
     }
 
@@ -186,12 +185,13 @@ impl ClusterStatus {
 
     /// Returns the newest commit, as it was last resolved.
     pub fn target(&self) -> Option<&Revision> {
-        Some(&self.known.newest.as_ref()?.commit)
+        Some(&self.known.git.newest.as_ref()?.commit)
     }
 
     /// Returns the branch that syncs deploy, if it is known.
     pub fn branch(&self) -> Option<&str> {
         self.known
+            .git
             .branch
             .as_deref()
             .or_else(|| self.known.state()?.branch.as_deref())
@@ -226,8 +226,11 @@ impl ClusterStatus {
     }
 
     /// Returns why the last poll did not deploy the newest commit.
-    pub fn blockers(&self) -> &[Phrase] {
-        self.known.obstacle().map_or(&[], |poll| &poll.reasons)
+    pub fn blockers(&self) -> Vec<Phrase> {
+        self.known
+            .obstacle()
+            .map(|poll| poll.reasons())
+            .unwrap_or_default()
     }
 
     /// Returns the codes of those reasons.
@@ -237,14 +240,14 @@ impl ClusterStatus {
 
     /// Returns whether this replica deploys, heals and notifies.
     pub fn is_leader(&self) -> bool {
-        !self.known.is_standby && !self.has(Kind::Unreachable)
+        !self.known.daemon.is_standby && !self.has(Kind::Unreachable)
     }
 
     /// Returns whether a daemon serves the cluster.
     pub fn daemon(&self) -> DaemonPresence {
         match self.find(Kind::NoDaemon) {
             Some(Condition::NoDaemon(daemon)) => daemon.presence,
-            _ if self.known.is_complete && self.has(Kind::Unreachable) => DaemonPresence::Unknown,
+            _ if self.known.is_complete() && self.has(Kind::Unreachable) => DaemonPresence::Unknown,
             _ => DaemonPresence::Running,
         }
     }
@@ -258,7 +261,8 @@ impl ClusterStatus {
     pub fn fetch_failures(&self) -> [Option<Phrase>; 2] {
         let own = self
             .known
-            .git_failure
+            .git
+            .failure
             .as_ref()
             .map(|GitFailure { since, reason, .. }| {
                 phrase!(
@@ -267,7 +271,7 @@ impl ClusterStatus {
                     Phrase::quotation(reason)
                 )
             });
-        let of_leader = self.known.leader_git_failure.as_ref().map(|(since, why)| {
+        let of_leader = self.known.daemon.leader_git_failure.as_ref().map(|(since, why)| {
             phrase!(
                 "the leader's git fetch has been failing since {}: {}",
                 Phrase::time(since),
@@ -288,6 +292,7 @@ impl ClusterStatus {
         let known = &self.known;
         let [git, of_leader] = self.fetch_failures();
         let heal = known
+            .daemon
             .heal_failure
             .as_ref()
             .map(|why| phrase!("self-healing failed: {}", Phrase::quotation(why)));

@@ -8,7 +8,7 @@ use super::{ClusterStatus, Condition, Kind};
 impl ClusterStatus {
     /// Returns the ids of the commits that are named by their subjects.
     pub fn commits(&self) -> Vec<String> {
-        let held_back = self.known.held_back.iter().map(|held| &held.commit);
+        let held_back = self.known.stage.held_back.iter().map(|held| &held.commit);
         let of_incident = self
             .failed_tree()
             .into_iter()
@@ -52,7 +52,7 @@ impl ClusterStatus {
             .filter_map(|kind| self.find(kind));
         unranked
             .map(Condition::message)
-            .chain(self.known.unfollowed.clone().map(Phrase::from))
+            .chain(self.known.git.unfollowed.clone().map(Phrase::from))
             .collect()
     }
 

@@ -48,7 +48,7 @@ impl ClusterStatus {
         match (leading, self.blockers().first()) {
             (Some(Condition::UnreadRecord(why)), _) => phrase!("The health is unknown: {}.", why),
             (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => written_but(owed),
-            (Some(Condition::Observing), _) if known.newest.is_some() => {
+            (Some(Condition::Observing), _) if known.git.newest.is_some() => {
                 phrase!("{} The tree is being compared with the deployed commit.", own)
             }
             (Some(Condition::Observing), Some(reason)) => {
@@ -62,7 +62,7 @@ impl ClusterStatus {
             (Some(Condition::Incomparable(why)), _) => phrase!("Drift is unknown: {}.", why),
             (Some(Condition::SyncsPaused(pause)), _) => pause.reported(),
             (Some(Condition::Standby), _) => {
-                let leader = known.leader.as_deref().unwrap_or("another replica");
+                let leader = known.daemon.leader.as_deref().unwrap_or("another replica");
                 phrase!("{} This replica is on standby; the leader is {}.", own, leader)
             }
             (Some(leading), _) if !SHOWN_BY_READING.contains(&leading.kind()) => {
@@ -167,15 +167,15 @@ fn written_but(owed: &Phrase) -> Phrase {
 }
 
 fn drifted(known: &StatusInputs, cluster: &ReadingWithDrift) -> Phrase {
-    let contested = match known.contested.len() {
+    let contested = match known.daemon.contested.len() {
         0 => Phrase::default(),
         count => phrase!("; {} drifted again after every heal", counted(count, "znode")),
     };
-    let failure = known.heal_failure.as_ref();
+    let failure = known.daemon.heal_failure.as_ref();
     let failure = failure.map_or(Phrase::default(), |why| {
         phrase!(" Self-healing failed: {}.", Phrase::quotation(why))
     });
-    let withheld = if known.is_heal_withheld {
+    let withheld = if known.daemon.is_heal_withheld {
         phrase!(" {}", HEAL_WITHHELD)
     } else {
         Phrase::default()

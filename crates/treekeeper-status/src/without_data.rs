@@ -29,13 +29,13 @@ impl ClusterStatus {
             if let Some((reading, _)) = &mut known.cluster {
                 reading.remove_data();
             }
-            if let Some(poll) = &mut known.poll {
+            if let Some(poll) = &mut known.git.poll {
                 Arc::make_mut(poll).remove_data();
             }
-            if let Some(rollback) = &mut known.rollback {
+            if let Some(rollback) = &mut known.recovery.rollback {
                 Arc::make_mut(&mut rollback.attempt).remove_data();
             }
-            withhold(&mut known.heal_failure);
+            withhold(&mut known.daemon.heal_failure);
         })
     }
 }
@@ -112,12 +112,6 @@ impl Attempt {
                 Blocker::Withheld(withheld) => remove_quotations(&mut withheld.why),
                 _ => {}
             }
-            let lines = Vec::from_iter(lines.into_iter().map(Phrase::from));
-            self.reasons.retain(|reason| !lines.contains(reason));
-        }
-        // The reason of any other attempt is an error of git or ZooKeeper.
-        if self.is_gated() {
-            self.reasons.iter_mut().for_each(remove_quotations);
         }
     }
 }

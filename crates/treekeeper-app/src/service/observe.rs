@@ -14,7 +14,7 @@ use treekeeper_promotion::{Facts, SyncTarget};
 use treekeeper_session::{self as zk, Session};
 use treekeeper_status::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_status::reading::{AheadReport, ReadingWithDrift};
-use treekeeper_status::{Attempt, ClusterStatus, StatusInputs};
+use treekeeper_status::{Attempt, ClusterStatus, Source, StageFacts, StatusInputs};
 use treekeeper_sync::operation::{Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 
@@ -43,20 +43,23 @@ impl ClusterService {
         timeout: Option<Duration>,
         run: &mut Run<'_>,
     ) -> Result<StatusAnswer, Problem> {
-        let mut known = StatusInputs {
-            // Unlike a daemon, a command has no further observations to wait for.
-            is_complete: true,
-            ..StatusInputs::default()
-        };
         let at = whole_seconds(Timestamp::now());
         let mut reading = match unless(run.cancel, self.read_cluster(run.connection.session())).await {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
-        known.is_unconfigured = self.is_unconfigured(&reading);
+        let mut known = StatusInputs {
+            source: self.source_of(&reading),
+            ..StatusInputs::default()
+        };
         self.observe_branch(reading.cluster(), &mut known).await;
+        let mut failed_fetch = None;
         if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
-            engine::resolve(self.repository()?.source(None), run.cancel).await?;
+            // The status is needed most while git is down.
+            failed_fetch = engine::resolve(self.repository()?.source(None), run.cancel)
+                .await
+                .err();
+            known.git.is_missed = failed_fetch.is_some();
         }
 
         // The timeout cancels only the slow steps, so a status is still computed from what is known by then.
@@ -73,7 +76,7 @@ impl ClusterService {
         };
 
         let (drift, warnings) = Box::pin(self.measure(&mut reading, &mut limited)).await;
-        known.drift_at = matches!(drift, Drift::Known(..)).then_some(at);
+        known.tree.compared_at = matches!(drift, Drift::Known(..)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
                 if cancel.is_cancelled() && !run.cancel.is_cancelled() =>
@@ -87,17 +90,20 @@ impl ClusterService {
         reading.ahead.clone_from(&ahead);
         known.cluster = Some((reading, at));
         self.plan_newest_commit(ahead, &mut known, &mut limited).await;
-        known.rollback = Box::pin(foresight::rollback(
+        known.recovery.rollback = Box::pin(foresight::rollback(
             self,
             &ClusterStatus::of(&known),
             &mut limited,
         ))
         .await;
         timer.abort();
-        known.git_failure = self
+        known.git.failure = self
             .repository()
             .ok()
             .and_then(|repository| repository.source(None).last_failure());
+        if let (Some(failure), None) = (failed_fetch, &known.git.failure) {
+            known.git.failure = Some(Self::git_failure(at, &Problem::from(failure).into()));
+        }
         Box::pin(foresight::attribute(self, &mut known)).await;
 
         let status = ClusterStatus::of(&known);
@@ -119,8 +125,7 @@ impl ClusterService {
         let observe = async {
             let reading = self.read_cluster(run.connection.session()).await.ok()?;
             let mut known = StatusInputs {
-                is_complete: true,
-                is_unconfigured: self.is_unconfigured(&reading),
+                source: self.source_of(&reading),
                 cluster: Some((reading, Timestamp::now())),
                 ..StatusInputs::default()
             };
@@ -132,7 +137,7 @@ impl ClusterService {
         let mut known = tokio::time::timeout(foresight::PLAN_MAX, run.cancel.run_until_cancelled(observe))
             .await
             .ok()???;
-        known.rollback = Box::pin(foresight::rollback(self, &ClusterStatus::of(&known), run)).await;
+        known.recovery.rollback = Box::pin(foresight::rollback(self, &ClusterStatus::of(&known), run)).await;
         Some(ClusterStatus::of(&known))
     }
 
@@ -177,7 +182,7 @@ impl ClusterService {
             },
         };
         let member = facts.member(&gates.cluster)?;
-        known.is_stop_due = facts.stop_due(member).is_some();
+        known.stage.is_stop_due = facts.stop_due(member).is_some();
         // The stage's decision is about the commit that the cluster has now.
         if member.unavailable.is_none() && member.current() != current.as_ref() {
             return None;
@@ -187,11 +192,15 @@ impl ClusterService {
             .view(facts.stage(&self.stage()?.name)?, Timestamp::now())
             .outlook(member);
         if tip.is_none() {
-            known.suspects = outlook.suspects;
-            known.retry_scope = outlook.retry_scope;
+            known.stage.suspects = outlook.suspects;
+            known.stage.retry_scope = outlook.retry_scope;
             return None;
         }
-        known.note_outlook(&outlook);
+
+        known.stage = StageFacts {
+            is_stop_due: known.stage.is_stop_due,
+            ..StageFacts::of(&outlook)
+        };
         outlook
             .next
             .or(current.map(|commit| SyncTarget { commit, wait: None }))
@@ -237,11 +246,14 @@ impl ClusterService {
         Ok(report.with_files(self.meaning().as_ref()))
     }
 
-    fn is_unconfigured(&self, reading: &ReadingWithDrift) -> bool {
+    fn source_of(&self, reading: &ReadingWithDrift) -> Source {
         let rules = self.rules();
         let observation = &reading.observation;
-        rules.why_unguarded(&observation.records).is_some()
-            || (observation.verdicts.is_some() && rules.watch.is_none())
+        let lacks_watch = observation.verdicts.is_some() && rules.watch.is_none();
+        if lacks_watch || rules.why_unguarded(&observation.records).is_some() {
+            return Source::UnconfiguredCommand;
+        }
+        Source::Command
     }
 
     /// Records the branch that syncs deploy, and whether a clone has other commits checked out.
@@ -252,7 +264,7 @@ impl ClusterService {
         let recorded = cluster.state.state().and_then(|state| state.branch.clone());
         let (None, Some(recorded), Some(deployed)) = (repository.branch(), recorded, cluster.current())
         else {
-            known.branch = repository.followed_branch();
+            known.git.branch = repository.followed_branch();
             return;
         };
 
@@ -262,7 +274,7 @@ impl ClusterService {
             source.follow(&recorded)?;
             Ok(source.unfollowed_note(&recorded, &deployed)?)
         });
-        known.unfollowed = note.await.ok().flatten();
+        known.git.unfollowed = note.await.ok().flatten();
     }
 
     /// Returns the drift from the deployed commit, and the warnings of the comparison. After a concurrent sync, the
@@ -390,7 +402,7 @@ impl ClusterService {
             .as_ref()
             .and_then(|ahead| Timestamp::from_millisecond(ahead.asked_ms).ok());
         let at = whole_seconds(polled_at.unwrap_or_else(Timestamp::now));
-        known.behind = ahead.map(|ahead| ahead.commits);
+        known.git.behind = ahead.map(|ahead| ahead.commits);
         known.note_newest(&tip, at);
 
         // In a stage, the promotion rules choose the next commit, which need not be the tip.

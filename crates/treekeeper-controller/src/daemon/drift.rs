@@ -103,7 +103,7 @@ impl<P: Process> Daemon<P> {
             };
             match refusal {
                 Some(refusal) if is_requested => return Err(refusal),
-                Some(refusal) => self.known.heal_failure = Some(refusal.message().to_owned()),
+                Some(refusal) => self.known.daemon.heal_failure = Some(refusal.message().to_owned()),
                 None => {
                     heals = self
                         .heal(&bounds, &deployed, &receipt, automatic, connection, cancel)
@@ -127,9 +127,11 @@ impl<P: Process> Daemon<P> {
     fn bounds(&mut self, healing: HealMode, measured: &Receipt, drift: &Drift) -> Option<HealScope> {
         let mode = self.service.on_drift(measured.checks.repository_on_drift);
         let is_withheld = matches!(healing, HealMode::Automatic(_)) && mode == OnDrift::NeverOverwrite;
-        let was_withheld =
-            std::mem::replace(&mut self.known.is_heal_withheld, is_withheld && drift.is_found());
-        if self.known.is_heal_withheld && !was_withheld {
+        let was_withheld = std::mem::replace(
+            &mut self.known.daemon.is_heal_withheld,
+            is_withheld && drift.is_found(),
+        );
+        if self.known.daemon.is_heal_withheld && !was_withheld {
             self.runtime
                 .warn(&format!("The tree has drifted. {HEAL_WITHHELD}"));
         }
@@ -159,7 +161,7 @@ impl<P: Process> Daemon<P> {
 
     /// Schedules another poll if a gate blocked the newest commit, since the cause may be gone.
     fn recheck_blockers(&mut self) {
-        if self.known.poll.as_ref().is_some_and(|poll| poll.is_gated()) {
+        if self.known.git.poll.as_ref().is_some_and(|poll| poll.is_gated()) {
             self.handle_event(Event::PollBy(self.now()));
         }
     }
@@ -201,7 +203,7 @@ impl<P: Process> Daemon<P> {
         if is_news {
             self.name_drifted(&receipt);
             self.found(measured.clone()).await;
-            self.known.drift_at = Some(self.time());
+            self.known.tree.compared_at = Some(self.time());
         }
         measured.is_found()
             || matches!(
@@ -274,8 +276,8 @@ impl<P: Process> Daemon<P> {
             self.recheck_blockers();
         }
         if !drift.is_found() {
-            self.known.contested.clear();
-            self.known.heal_failure = None;
+            self.known.daemon.contested.clear();
+            self.known.daemon.heal_failure = None;
             self.failed_heal = None;
         }
     }

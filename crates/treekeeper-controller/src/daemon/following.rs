@@ -6,7 +6,7 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{ClusterDecision, SyncTarget};
 use treekeeper_reconciler::{Event, Role};
-use treekeeper_status::StatusInputs;
+use treekeeper_status::{StageFacts, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 
 use super::process::{CancelOf, ConnectionOf, Process};
@@ -107,7 +107,7 @@ impl FleetSubscription {
 impl<P: Process> Daemon<P> {
     /// Handles new fetch results and stage decisions, and schedules a poll if they affect this cluster.
     pub(super) async fn handle_fleet_updates(&mut self) {
-        let newest = self.known.newest.as_ref().map(|newest| &newest.commit);
+        let newest = self.known.git.newest.as_ref().map(|newest| &newest.commit);
         let is_at_newest = newest.is_some() && newest == self.current().as_ref();
         let Some(following) = &mut self.following else {
             return;
@@ -119,17 +119,7 @@ impl<P: Process> Daemon<P> {
 
         let fetched = following.fetched.take().clone();
         let in_stage = following.decision.take().clone().unwrap_or_default();
-        let shown = |known: &StatusInputs| {
-            (
-                known.held_back.clone(),
-                known.stage_news.clone(),
-                known.suspects.clone(),
-                known.is_stop_due,
-            )
-        };
-        let before = shown(&self.known);
-        self.known.note_outlook(&in_stage);
-        self.known.is_stop_due = in_stage.is_stop_due;
+        let before = std::mem::replace(&mut self.known.stage, StageFacts::of(&in_stage));
         let target = if following.membership.stage.is_some() {
             in_stage.next
         } else {
@@ -164,17 +154,17 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::GitAnswered);
             }
             // The leader tells the other replicas when it next takes part in the election.
-            if fetched.failure.is_some() != self.known.git_failure.is_some() {
+            if fetched.failure.is_some() != self.known.git.failure.is_some() {
                 self.handle_event(Event::CoordinationChanged);
             }
-            self.known.fetched_at = fetched.at;
-            self.known.git_failure = fetched
+            self.known.git.fetched_at = fetched.at;
+            self.known.git.failure = fetched
                 .failure
                 .map(|(since, failure)| P::Service::git_failure(since, &failure));
-            self.known.behind = self.behind_source();
+            self.known.git.behind = self.behind_source();
         }
 
-        if is_fetched || shown(&self.known) != before {
+        if is_fetched || self.known.stage != before {
             self.publish();
         }
     }

@@ -14,9 +14,8 @@ use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
 use treekeeper_sync::remedies::Command;
 
-use super::UNWATCHED_PAUSE;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
-use super::{Daemon, Notice};
+use super::{Daemon, Notice, UNWATCHED_PAUSE};
 use crate::connection::{ClusterClient, Connection};
 use crate::operate::Backlog;
 use crate::runtime::Runtime;
@@ -55,12 +54,12 @@ impl<P: Process> Daemon<P> {
             .iter()
             .map(|path| printable(path.as_str()).into_owned());
         let contested: Vec<String> = contested.collect();
-        if self.known.contested != contested {
-            self.known.contested.clone_from(&contested);
+        if self.known.daemon.contested != contested {
+            self.known.daemon.contested.clone_from(&contested);
             self.process.announce(Notice::Contested(contested)).await;
         }
 
-        self.known.heal_failure = None;
+        self.known.daemon.heal_failure = None;
         self.failed_heal = None;
         // Each mark is the fingerprint of one change to revert.
         let mut marks = verdict.healing;
@@ -74,9 +73,9 @@ impl<P: Process> Daemon<P> {
                 break;
             }
             let is_outdated = matches!(receipt.outcome, Outcome::Stale(_));
-            if !receipt.outcome.is_success() && !is_outdated && self.known.heal_failure.is_none() {
+            if !receipt.outcome.is_success() && !is_outdated && self.known.daemon.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
-                self.known.heal_failure = ending.reasons.into_iter().next().map(String::from);
+                self.known.daemon.heal_failure = ending.reasons.into_iter().next().map(String::from);
                 self.failed_heal = Some(Attempt::of(&receipt, Command::Serve));
             }
 

@@ -234,20 +234,20 @@ impl<P: Process> Daemon<P> {
         self.adopt_observed().await;
         let now = self.now();
         self.reconciler.ended(work, ending, now);
-        self.known.is_stalled = self.reconciler.is_stalled(now);
-        self.known.is_unverified = self.reconciler.is_unverified();
+        self.known.daemon.is_stalled = self.reconciler.is_stalled(now);
+        self.known.tree.is_unverified = self.reconciler.is_unverified();
         if let Some(at) = self.accounted_at.take()
-            && !self.known.is_unverified
+            && !self.known.tree.is_unverified
         {
-            self.known.drift_at = self.reconciler.is_comparing().then_some(at);
+            self.known.tree.compared_at = self.reconciler.is_comparing().then_some(at);
         }
 
         self.process.record(Progress::Ended(work, ending));
         self.publish();
 
-        let announced = std::mem::replace(&mut self.announced_lack, self.known.unguarded.clone());
-        if self.known.unguarded != announced
-            && let Some(why) = self.known.unguarded.clone()
+        let announced = std::mem::replace(&mut self.announced_lack, self.known.daemon.unguarded.clone());
+        if self.known.daemon.unguarded != announced
+            && let Some(why) = self.known.daemon.unguarded.clone()
         {
             self.process.announce(Notice::Unguarded(why)).await;
         }
@@ -350,7 +350,8 @@ impl<P: Process> Daemon<P> {
     /// Publishes the current observations, and reads the cluster again if the observer has a newer reading.
     fn publish(&mut self) {
         let observation = self.known.observation();
-        self.known.unguarded = observation.and_then(|it| self.service.rules().why_unguarded(&it.records));
+        self.known.daemon.unguarded =
+            observation.and_then(|it| self.service.rules().why_unguarded(&it.records));
 
         if !self.publisher.publish(&self.known, &self.drifted) {
             self.handle_event(Event::CoordinationChanged);

@@ -74,7 +74,7 @@ impl<P: Process> Observer<P> {
             self.runtime().sleep(BUSY_AFTER).await;
             let work = described(self.work).to_owned();
             self.publisher
-                .amend(edition, |known| known.busy = Some(Busy { work, since }));
+                .amend(edition, |known| known.daemon.busy = Some(Busy { work, since }));
         };
 
         let following = join3(
@@ -109,7 +109,7 @@ impl<P: Process> Observer<P> {
             if self.is_disconnected() {
                 self.publisher.amend(edition, |known| {
                     known.outage = Some(DISCONNECTED.to_owned());
-                    known.is_unverified = self.is_comparing;
+                    known.tree.is_unverified = self.is_comparing;
                 });
             }
             self.runtime().sleep(PAUSE).await;
@@ -169,7 +169,7 @@ impl<P: Process> Observer<P> {
                 self.runtime().time(),
             );
             // A task that has deployed a commit has not finished yet.
-            known.is_deploying |= known.advance(read, at, order);
+            known.daemon.is_deploying |= known.advance(read, at, order);
             if known.outage.is_some() && !self.is_disconnected() {
                 known.outage = None;
             }
@@ -203,8 +203,11 @@ impl<P: Process> Observer<P> {
                 continue;
             };
             // "Unverified" tells readers of the status that the tree may have changed since its comparison.
-            let mark_unverified = || self.publisher.amend(edition, |known| known.is_unverified = true);
-            if changes.everything || compares || before.is_unverified {
+            let mark_unverified = || {
+                self.publisher
+                    .amend(edition, |known| known.tree.is_unverified = true)
+            };
+            if changes.everything || compares || before.tree.is_unverified {
                 mark_unverified();
                 break;
             }
@@ -234,10 +237,10 @@ impl<P: Process> Observer<P> {
                     .filter(|(now, _)| now.commit == cluster.commit)
                 {
                     if drift.is_found() {
-                        known.drift_at = Some(at);
+                        known.tree.compared_at = Some(at);
                     }
                     now.drift = drift;
-                    known.is_unverified = false;
+                    known.tree.is_unverified = false;
                 }
             });
 

@@ -54,7 +54,7 @@ impl<P: Process> Daemon<P> {
     ) -> Result<Ending, Problem> {
         // In a fleet, the poll is deferred until the shared fetch or the stage provides a target.
         let Some(trigger) = self.poll_trigger() else {
-            return Ok(if self.known.git_failure.is_some() {
+            return Ok(if self.known.git.failure.is_some() {
                 Ending::Failed
             } else {
                 Ending::Succeeded
@@ -186,22 +186,23 @@ impl<P: Process> Daemon<P> {
     }
 
     fn git_answered(&mut self) {
-        self.known.git_failure = None;
+        self.known.git.failure = None;
         self.handle_event(Event::GitAnswered);
     }
 
     fn git_failed(&mut self, failure: &Failure) {
         let since = self
             .known
-            .git_failure
+            .git
+            .failure
             .take()
             .map_or_else(|| self.time(), |failure| failure.since);
-        self.known.git_failure = Some(P::Service::git_failure(since, failure));
+        self.known.git.failure = Some(P::Service::git_failure(since, failure));
     }
 
     /// Returns how many commits the deployed commit is behind the newest, as of the last fetch.
     pub(super) async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
-        let target = self.known.newest.as_ref().map(|newest| newest.commit.clone());
+        let target = self.known.git.newest.as_ref().map(|newest| newest.commit.clone());
         if target.is_some() && target == cluster.deployed() {
             return Some(0);
         }
@@ -307,10 +308,10 @@ impl<P: Process> Daemon<P> {
     fn publish_overdue_fetch(&self) {
         let (known, edition) = self.publisher.known();
         // The first fetch may be a long clone.
-        if known.newest.is_some() && known.git_failure.is_none() {
+        if known.git.newest.is_some() && known.git.failure.is_none() {
             let failure = P::Service::git_failure(self.time(), &overdue_fetch());
             self.publisher
-                .amend(edition, |known| known.git_failure = Some(failure));
+                .amend(edition, |known| known.git.failure = Some(failure));
         }
     }
 

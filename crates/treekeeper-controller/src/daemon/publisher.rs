@@ -63,7 +63,7 @@ impl<P: Process> StatusPublisher<P> {
 
     /// Returns whether this replica is the leader; also true before the first election.
     pub(super) fn is_leader(&self) -> bool {
-        !self.lock().0.is_standby
+        !self.lock().0.daemon.is_standby
     }
 
     /// Returns the place of a read that is about to begin.
@@ -135,7 +135,7 @@ impl<P: Process> StatusPublisher<P> {
             (None, None) => return,
         };
         if let Ok(Observed::Known(health)) = &mut health {
-            health.is_deploying = known.is_deploying;
+            health.is_deploying = known.daemon.is_deploying;
             add_poll_blockers(health, known, schedule.syncing);
         }
         membership
@@ -169,6 +169,7 @@ fn is_outdated(next: &StatusInputs, published: &StatusInputs) -> bool {
 fn add_poll_blockers(health: &mut ClusterHealth, known: &StatusInputs, syncing: Syncing) {
     let current = health.ledger.current.as_ref();
     if known
+        .git
         .newest
         .as_ref()
         .is_none_or(|newest| Some(&newest.commit) == current)
@@ -181,7 +182,7 @@ fn add_poll_blockers(health: &mut ClusterHealth, known: &StatusInputs, syncing: 
     {
         // The reason of the stage comes first, if there is one.
         let first_own = usize::from(poll.codes.contains(&Code::PROMOTION));
-        if let Some(reason) = poll.reasons.get(first_own) {
+        if let Some(reason) = poll.reasons().get(first_own) {
             health.add_blocker(ClusterBlocker::Blocked, reason.clone());
         }
     }

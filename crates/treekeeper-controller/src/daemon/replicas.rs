@@ -33,7 +33,8 @@ impl<P: Process> Daemon<P> {
         let data = self.process.identity(&self.rules.actor);
         let git_failure = self
             .known
-            .git_failure
+            .git
+            .failure
             .as_ref()
             .map(|failure| (utc(failure.since), failure.reason.clone()));
         let electing = self.replica.elect(session, data.as_bytes(), git_failure.as_ref());
@@ -47,7 +48,7 @@ impl<P: Process> Daemon<P> {
                          reload it with the credentials of a syncer",
                     );
                 }
-                self.known.leader = None;
+                self.known.daemon.leader = None;
                 self.elected(Role::Standby).await;
                 self.hold(observation);
                 return Ok(());
@@ -55,8 +56,11 @@ impl<P: Process> Daemon<P> {
             elected => elected?,
         };
 
-        self.known.leader.clone_from(&elected.leader);
-        self.known.leader_git_failure.clone_from(&elected.git_failure);
+        self.known.daemon.leader.clone_from(&elected.leader);
+        self.known
+            .daemon
+            .leader_git_failure
+            .clone_from(&elected.git_failure);
         self.elected(elected.role).await;
         self.hold(observation);
 
@@ -85,7 +89,7 @@ impl<P: Process> Daemon<P> {
     async fn elected(&mut self, role: Role) {
         self.handle_event(Event::Elected(role));
         let is_standby = role == Role::Standby;
-        if std::mem::replace(&mut self.known.is_standby, is_standby) != is_standby {
+        if std::mem::replace(&mut self.known.daemon.is_standby, is_standby) != is_standby {
             self.process.announce(Notice::Elected(role)).await;
         }
     }

@@ -49,8 +49,14 @@ impl<P: Process> Daemon<P> {
     async fn plan_recovery(&mut self, work: Work, cancel: &CancelOf<P>) {
         if work.is_poll() {
             // The mirror may have the commits now that it lacked.
-            self.known.relapse.take_if(|(_, recurrence)| recurrence.is_none());
-            self.known.change.take_if(|change| change.changes.is_none());
+            self.known
+                .recovery
+                .relapse
+                .take_if(|(_, recurrence)| recurrence.is_none());
+            self.known
+                .recovery
+                .change
+                .take_if(|change| change.changes.is_none());
         }
         let attributing = foresight::attribute(&self.service, &mut self.known);
         self.runtime.until_cancelled(cancel, attributing).await;
@@ -75,7 +81,8 @@ impl<P: Process> Daemon<P> {
             updates: &P::Service::unread_updates(),
             cancel,
         };
-        self.known.rollback = first(foresight::rollback(&self.service, &status, &mut run), meanwhile).await;
+        self.known.recovery.rollback =
+            first(foresight::rollback(&self.service, &status, &mut run), meanwhile).await;
     }
 
     pub(super) fn observer(&self, work: Work) -> Observer<P> {
@@ -102,12 +109,12 @@ impl<P: Process> Daemon<P> {
             return;
         };
 
-        let is_new_drift = seen.drift.is_found() && observed.drift_at != self.known.drift_at;
+        let is_new_drift = seen.drift.is_found() && observed.tree.compared_at != self.known.tree.compared_at;
         if is_new_drift && seen.commit == cluster.commit {
             self.found(seen.drift).await;
-            self.known.drift_at = observed.drift_at;
+            self.known.tree.compared_at = observed.tree.compared_at;
         }
-        if is_new_drift || (observed.is_unverified && !self.known.is_unverified) {
+        if is_new_drift || (observed.tree.is_unverified && !self.known.tree.is_unverified) {
             self.handle_event(Event::CompareBy(self.now()));
         }
     }
@@ -205,7 +212,7 @@ impl<P: Process> Daemon<P> {
         self.refreshed = refresh;
         if work.is_poll() || work == Work::RunAction {
             // Count the commits that the cluster lacks, from the fleet's shared fetch if it follows one.
-            self.known.behind = match self.following {
+            self.known.git.behind = match self.following {
                 Some(_) => self.behind_source(),
                 None => self.behind(&observation.cluster).await,
             };
@@ -371,14 +378,10 @@ impl<P: Process> Daemon<P> {
         self.process.record(Progress::Read(&report));
         self.retry_blocked_heal(&report);
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
-        let target = self.known.newest.as_ref().map(|newest| &newest.commit);
+        let target = self.known.git.newest.as_ref().map(|newest| &newest.commit);
         // The deployed commit has changed, and not to the one that this daemon wants to deploy.
         if before.is_some_and(|before| *before != report.commit) && target != report.commit.as_ref() {
             self.handle_event(Event::DeployedByOther);
-            if self.is_staged() {
-                // The stage chose that commit for the cluster as it was before, and now chooses again.
-                self.known.poll = None;
-            }
         }
 
         let observation = Arc::clone(&report.observation);

@@ -163,12 +163,12 @@ fn tree(sampler: &mut Sampler, status: &ClusterStatus) {
         let help = "ACLs that differ from the rules of the deployed commit";
         sampler.gauge("drift_acls", help, counts.acl);
     }
-    if let Some(behind) = status.known.behind {
+    if let Some(behind) = status.known.git.behind {
         let help = "Commits between the deployed commit and the newest commit";
         sampler.gauge("git_commits_behind", help, behind);
     }
     let help = "Znodes that drift again after every heal";
-    sampler.gauge("contested_paths", help, status.known.contested.len());
+    sampler.gauge("contested_paths", help, status.known.daemon.contested.len());
 }
 
 /// Adds the owed reindexes, and the progress of each.
@@ -374,8 +374,8 @@ mod tests {
     fn stalled_daemon_has_the_sample_that_its_alert_is_tested_with() {
         let mut snapshot = Snapshot::blocked(vec![String::new()], |_| {});
         snapshot.report = snapshot.report.amended(|known| {
-            known.poll = None;
-            known.is_stalled = true;
+            known.git.poll = None;
+            known.daemon.is_stalled = true;
         });
 
         let labels = r#"status="out-of-sync",reason="stalled"}"#;

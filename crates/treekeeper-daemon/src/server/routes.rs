@@ -158,7 +158,8 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
     let git = snapshot
         .report
         .known
-        .git_failure
+        .git
+        .failure
         .as_ref()
         .map(|failure| failure.since);
     let git = git.map(|since| format!("git has been unreachable since {since}"));

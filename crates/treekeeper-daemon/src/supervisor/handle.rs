@@ -310,10 +310,10 @@ impl Snapshot {
         change(&mut reading);
         let mut known = StatusInputs {
             cluster: Some((reading, now)),
-            behind: Some(2),
-            contested: output.clone(),
             ..StatusInputs::default()
         };
+        known.git.behind = Some(2);
+        known.daemon.contested = output.clone();
         let veto = Blocker::Vetoed {
             program: "check".to_owned(),
             how: output[0].clone(),

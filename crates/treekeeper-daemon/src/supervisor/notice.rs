@@ -55,7 +55,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             let mut note = of_receipt(receipt)?;
             if let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) {
                 note.text = summary::applied(receipt, plan, "Healed").into();
-            } else if let Some(why) = Attempt::of(receipt, Command::Serve).reasons.first() {
+            } else if let Some(why) = Attempt::of(receipt, Command::Serve).reasons().first() {
                 note.text = sentence(phrase!("the drift was not healed: {}", why));
             }
             note.kind = ActivityKind::Heal;
@@ -112,7 +112,7 @@ fn of_receipt(receipt: &Receipt) -> Option<Note> {
     let ending = Attempt::of(receipt, Command::Serve);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());
-    let reason = ending.reasons.first().cloned().unwrap_or_default();
+    let reason = ending.reasons().into_iter().next().unwrap_or_default();
     let (kind, text) = match &receipt.outcome {
         Outcome::InSync | Outcome::Planned => return None,
         Outcome::Applied => {

@@ -249,7 +249,7 @@ impl Preview {
                 .await?;
             let plan = plan_of(&answer);
             let attempt = plan.attempt();
-            let is_accepted = plan.blockers().is_empty() && attempt.reasons.is_empty();
+            let is_accepted = !attempt.has_obstacle();
             self.blockers.extend_from_slice(plan.blockers());
             self.effect = Effect::Refused;
             self.answer = Some(Arc::clone(&answer));
@@ -310,7 +310,8 @@ impl Preview {
             waits.push("syncs are manual".into());
         }
 
-        let heals = schedule.drift == Drift::Heal && !status.known.is_heal_withheld && plan.count() > 0;
+        let heals =
+            schedule.drift == Drift::Heal && !status.known.daemon.is_heal_withheld && plan.count() > 0;
         if !is_new && !heals {
             self.effect = Effect::Nothing;
             return Ok(());

@@ -68,7 +68,7 @@ impl Process for ThisProcess {
             } else if let Some(drifted) = drifted {
                 snapshot.drifted = Arc::clone(drifted);
             }
-            snapshot.is_leader = !known.is_standby;
+            snapshot.is_leader = !known.daemon.is_standby;
         });
 
         news.into_iter().for_each(|note| self.journal.note_once(note));

@@ -400,7 +400,13 @@ impl Sources {
     ) -> Result<(Option<Revision>, Option<String>), Problem> {
         // The result is the branch's newest commit, if known, and a warning if that may be out of date.
         let name = match query {
-            Query::Status { fetch } => return self.newest(*fetch).await,
+            // The status is needed most while git is down.
+            Query::Status { fetch } => {
+                return match (self.newest(*fetch).await, self.known_newest()) {
+                    (Err(problem), Some(known)) => Ok((Some(known), Some(problem.message().to_owned()))),
+                    (newest, _) => newest,
+                };
+            }
             Query::Plan(Preview::Sync(sync)) => match &mut sync.revision {
                 Some(revision) => revision,
                 None => return self.newest(sync.fetch).await,
@@ -501,14 +507,10 @@ impl Sources {
             Answer::Status(fresh) => {
                 let published = Arc::clone(&self.snapshot.borrow().report.known);
                 let status = fresh.status.amended(|known| {
-                    known.is_standby = published.is_standby;
-                    known.leader.clone_from(&published.leader);
-                    known.busy.clone_from(&published.busy);
-                    known.contested.clone_from(&published.contested);
-                    known.heal_failure.clone_from(&published.heal_failure);
-                    known.unguarded.clone_from(&published.unguarded);
-                    known.git_failure.clone_from(&published.git_failure);
-                    known.leader_git_failure.clone_from(&published.leader_git_failure);
+                    known.source = treekeeper_status::Source::Request;
+                    known.daemon = published.daemon.clone();
+                    known.git.failure.clone_from(&published.git.failure);
+                    known.git.is_missed = warning.is_some();
                 });
                 *fresh.status = self.disclosure.of_status(status);
                 fresh.is_published = true;

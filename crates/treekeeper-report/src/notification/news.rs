@@ -320,7 +320,7 @@ impl NotifiedState {
     /// Returns the new events of the cluster's stage, and records them as notified. Every cluster records them, so
     /// that no other cluster repeats them while the sender is down.
     fn of_stage(&mut self, report: &ClusterStatus) -> Vec<News> {
-        let Some(stage) = &report.known.stage_news else {
+        let Some(stage) = &report.known.stage.news else {
             return Vec::new();
         };
         let unapproved = if self.unapproved == stage.unapproved {
@@ -506,7 +506,7 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phr
 
     let contested = phrase!(
         "Another client keeps changing {} after every heal.",
-        listed(&report.known.contested, NAMED_MAX)
+        listed(&report.known.daemon.contested, NAMED_MAX)
     );
 
     // A stall is not news while a hold, a failure or a blocker explains it.
@@ -516,7 +516,7 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phr
         _ => None,
     };
     let is_stopped = report.has(Kind::Stopped);
-    let stale_since = report.known.git_failure.as_ref().map(|failure| failure.since);
+    let stale_since = report.known.git.failure.as_ref().map(|failure| failure.since);
     let is_git_stale = stale_since.is_some_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
     let since = stale_since.map(utc).unwrap_or_default();
     let git_stale = phrase!("Git has been unreachable since {}.", since);
@@ -526,7 +526,7 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phr
         (Event::Drift, drift, drifted),
         (
             Event::Contested,
-            Some(!report.known.contested.is_empty()),
+            Some(!report.known.daemon.contested.is_empty()),
             contested,
         ),
         (Event::Stalled, stalled, report.sentence()),

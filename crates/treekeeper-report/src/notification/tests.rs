@@ -174,7 +174,7 @@ fn each_event_is_sent_once_when_it_begins() {
         set: 2,
         ..Counts::default()
     });
-    state.contested = vec!["/a".to_owned()];
+    state.daemon.contested = vec!["/a".to_owned()];
     insta::assert_snapshot!(said(&state), @"
     2-drift: The tree has drifted: 2 changed, 0 missing, 0 extra.
     2-contested: Another client keeps changing /a after every heal.
@@ -183,7 +183,7 @@ fn each_event_is_sent_once_when_it_begins() {
     insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by a host or a manual edit. Next: once the cause is resolved, lift the stop: `treekeeper resume`");
     state = report(OLD);
     insta::assert_snapshot!(said(&state), @"4-resumed: The cluster is no longer stopped.");
-    state.is_stalled = true;
+    state.daemon.is_stalled = true;
     insta::assert_snapshot!(said(&state), @"5-stalled: No successful reconciliation for ten minutes.");
     state = with_hosts(
         Some(NEW),
@@ -235,7 +235,7 @@ fn error_of_a_host_waits_for_a_stop_until_another_message_follows() {
 
     let mut state = with_hosts(Some(NEW), vec![host("a", OLD, Some("disk full"))]);
     assert_eq!(holds_after(&state), [2, 0, 0]);
-    state.is_stalled = true;
+    state.daemon.is_stalled = true;
     assert_eq!(holds_after(&state), [0, 0, 0]);
 }
 
@@ -268,11 +268,11 @@ fn refusal_is_sent_once_per_reason_and_not_for_lagging_hosts() {
 fn git_outage_is_reported_only_after_a_grace_period() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
-    state.git_failure = git_away("2026-01-02T03:05:01Z");
+    state.git.failure = git_away("2026-01-02T03:05:01Z");
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"1-synced: Deployed 0defaced0def.");
-    state.git_failure = git_away("2026-01-02T03:05:00Z");
+    state.git.failure = git_away("2026-01-02T03:05:00Z");
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-git-stale: Git has been unreachable since 2026-01-02T03:05:00Z.");
-    state.git_failure = None;
+    state.git.failure = None;
     assert_eq!(said(&mut outbox, &sink, &state), "");
 }
 

@@ -153,8 +153,7 @@ impl<'a> StageActions<'a> {
             .is_some_and(|view| view.has_gate_to_skip(member, commit));
         let passes_other_gates = match status
             .known
-            .poll
-            .as_ref()
+            .poll()
             .filter(|poll| poll.commit.as_ref() == Some(commit))
         {
             Some(poll) => {

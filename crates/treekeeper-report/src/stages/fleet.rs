@@ -10,7 +10,9 @@ use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phras
 use treekeeper_promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::exit::Exit;
-use treekeeper_status::{ClusterStatus, Condition, Health, HealthReason, Kind, State, SyncStatus};
+use treekeeper_status::{
+    ClusterStatus, Condition, Health, HealthReason, Kind, StageFacts, State, SyncStatus,
+};
 use treekeeper_sync::action::Action;
 
 use crate::hint::Invocation;
@@ -306,9 +308,9 @@ pub(super) fn in_fleet(
     status
         .amended(|known| {
             if let Some(view) = view {
-                known.note_outlook(&view.outlook(member));
+                known.stage = StageFacts::of(&view.outlook(member));
             }
-            known.is_stop_due = facts.stop_due(member).is_some();
+            known.stage.is_stop_due = facts.stop_due(member).is_some();
             if let Some(Unavailable::Unreachable(why)) = &member.unavailable {
                 known.outage = Some(why.clone());
             }

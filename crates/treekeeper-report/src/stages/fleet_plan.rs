@@ -163,13 +163,13 @@ impl PlanGroup {
         }
 
         PlanGroup {
+            reasons: ending.reasons(),
             clusters,
             commit: ending.commit.map(|commit| commit.to_string()),
             changes: is_planned.then(|| plan.count()),
             is_abridged: text.contains(REST_SHOWN_BY),
             text,
             markdown: plan.markdown(&Invocation::of_cluster(name)),
-            reasons: ending.reasons,
         }
     }
 }

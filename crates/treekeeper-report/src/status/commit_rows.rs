@@ -84,7 +84,7 @@ fn branch_lead(status: &ClusterStatus, subjects: &Subjects, width: usize, now: T
         return is_compared.then(|| "not fetched yet (--fetch checks it)".to_owned());
     };
 
-    let behind = status.known.behind?;
+    let behind = status.known.git.behind?;
     let ahead = |tip: Option<&str>| match (behind, tip) {
         (0, None) => "up to date".to_owned(),
         (0, Some(tip)) => format!("at {tip}, which is not newer"),
@@ -108,7 +108,7 @@ fn branch_lead(status: &ClusterStatus, subjects: &Subjects, width: usize, now: T
 
 /// Returns the newest commit that the stage holds back, or else the commit that is to be deployed.
 fn next_commit(status: &ClusterStatus) -> Option<&Revision> {
-    let held = status.known.held_back.last().map(|it| &it.commit);
+    let held = status.known.stage.held_back.last().map(|it| &it.commit);
     let target = if status.known.is_behind() {
         status.target()
     } else {

@@ -14,7 +14,9 @@ use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::owed::FollowUpReport;
 use treekeeper_status::reading::{AheadReport, HostReport, ReadingWithDrift};
-use treekeeper_status::{Busy, ClusterStatus, Condition, Health, HeldBack, Kind, State, SyncStatus, next};
+use treekeeper_status::{
+    Busy, ClusterStatus, Condition, Health, HeldBack, Kind, Source, State, SyncStatus, next,
+};
 use treekeeper_sync::action::{Step, StepKind};
 use treekeeper_sync::gate::HostConvergence;
 
@@ -70,7 +72,7 @@ pub struct StatusReport {
     hosts_unknown: Option<String>,
     /// Whether the hosts have converged, by the rules of `[hosts]`; null while the cluster cannot be read.
     convergence: Option<HostConvergence>,
-    /// Whether this replica deploys, heals and notifies; null without a daemon, and with `--fetch`.
+    /// Whether this replica deploys, heals and notifies; null without a daemon.
     is_leader: Option<bool>,
     /// Whether a daemon serves the cluster.
     daemon: DaemonPresence,
@@ -206,20 +208,20 @@ fn report(status: &ClusterStatus, reader: &Invocation) -> StatusReport {
         daemon: status.daemon(),
         sync: status.sync(),
         health: status.health(),
-        held_back: known.held_back.clone(),
+        held_back: known.stage.held_back.clone(),
         sentence: status.sentence().into(),
         commit: status.commit().cloned(),
         target: status.target().cloned(),
         branch: status.branch().map(str::to_owned),
-        unfollowed: known.unfollowed.clone(),
+        unfollowed: known.git.unfollowed.clone(),
         version: reading.and_then(ReadingWithDrift::version),
         observed_at: status.observed_at(),
         zxid: reading.and_then(ReadingWithDrift::zxid).map(|zxid| zxid.0),
-        behind: known.behind,
+        behind: known.git.behind,
         ahead: reading.and_then(|reading| reading.ahead.clone()),
         drift: status.drift().clone(),
-        contested: known.contested.clone(),
-        blockers: status.blockers().to_vec(),
+        contested: known.daemon.contested.clone(),
+        blockers: status.blockers(),
         hosts: status.hosts().to_vec(),
         hosts_unknown: status.hosts_unknown().map(str::to_owned),
         convergence: if known.outage.is_none() {
@@ -227,10 +229,10 @@ fn report(status: &ClusterStatus, reader: &Invocation) -> StatusReport {
         } else {
             None
         },
-        is_leader: (!known.is_complete).then(|| status.is_leader()),
-        leader: known.leader.clone(),
+        is_leader: matches!(known.source, Source::Daemon | Source::Request).then(|| status.is_leader()),
+        leader: known.daemon.leader.clone(),
         pauses: known.pauses().to_vec(),
-        git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
+        git_stale_since: known.git.failure.as_ref().map(|failure| failure.since),
         missing: status.missing().to_vec(),
         rollout: reading.and_then(|reading| RolloutReport::of(reading.cluster())),
         skipped_canaries: reading
@@ -244,9 +246,9 @@ fn report(status: &ClusterStatus, reader: &Invocation) -> StatusReport {
         after_sync: reading
             .map(|reading| reading.after_sync.clone())
             .unwrap_or_default(),
-        unapproved: known.unapproved.clone(),
+        unapproved: known.stage.unapproved.clone(),
         problems: status.problems(),
-        busy: known.busy.clone(),
+        busy: known.daemon.busy.clone(),
         is_stopped: status.has(Kind::Stopped),
         orphans: known
             .state()
@@ -276,7 +278,7 @@ pub fn looks_like(status: &ClusterStatus, other: &ClusterStatus) -> bool {
 /// Returns the milestones of the newest commit.
 pub(crate) fn times(status: &ClusterStatus) -> Times {
     Times::of(
-        status.known.newest.as_ref().map(|newest| newest.seen_at),
+        status.known.git.newest.as_ref().map(|newest| newest.seen_at),
         status.reading(),
     )
 }
@@ -284,7 +286,7 @@ pub(crate) fn times(status: &ClusterStatus) -> Times {
 fn observation_times(status: &ClusterStatus) -> ObservationTimes {
     ObservationTimes {
         cluster: status.observed_at(),
-        drift: status.known.drift_at,
+        drift: status.known.tree.compared_at,
         git: status.known.git_at(),
     }
 }

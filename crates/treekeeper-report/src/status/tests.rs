@@ -59,7 +59,7 @@ fn drift(set: usize) -> Drift {
 
 #[test]
 fn never_synced_cluster_is_not_in_sync_while_git_is_unreachable() {
-    let known = StatusInputs {
+    let mut known = StatusInputs {
         cluster: Some((
             ReadingWithDrift::of(
                 ReadingWithRecords::without_records(ClusterReading::never_synced()),
@@ -68,9 +68,12 @@ fn never_synced_cluster_is_not_in_sync_while_git_is_unreachable() {
             ),
             Timestamp::UNIX_EPOCH,
         )),
-        poll: Some(poll("", Outcome::Failed(Failure::new("git is away"))).into()),
         ..StatusInputs::default()
     };
+    known.record_poll(
+        poll("", Outcome::Failed(Failure::new("git is away"))),
+        Timestamp::UNIX_EPOCH,
+    );
     insta::assert_snapshot!(said(&known), @"waiting: Never synced: /hosts does not exist. No commit is known yet: git is away.");
 }
 
@@ -103,10 +106,10 @@ fn state_and_sentence_summarize_the_cluster_status() {
         ..Receipt::default()
     };
     known.cluster = cluster(&deployed, drift(0));
-    let failed = known.poll.clone();
+    let failed = known.git.poll.clone();
     known.record_poll(Attempt::of(&unchanged, Command::Serve), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"ok: At version 0defaced0def.");
-    (known.poll, known.is_stalled) = (failed, true);
+    (known.git.poll, known.daemon.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"blocked: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
     insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or a manual edit.");
@@ -129,12 +132,12 @@ fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
 fn unverified_tree_is_not_reported_as_in_sync() {
     let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
-        is_unverified: true,
         ..StatusInputs::default()
     };
+    known.tree.is_unverified = true;
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"waiting: At version 0defaced0def. The tree is being compared with the deployed commit.");
-    known.is_standby = true;
+    known.daemon.is_standby = true;
     assert_eq!(ClusterStatus::of(&known).state(), State::Waiting);
 }
 
@@ -169,7 +172,7 @@ fn the_sync_status_and_the_health_are_independent() {
     let judged = |version: &str, drift, newest: &str| {
         let mut known = StatusInputs {
             cluster: cluster(version, drift),
-            is_complete: true,
+            source: treekeeper_status::Source::Command,
             ..StatusInputs::default()
         };
         known.note_newest(&Revision::parse(newest).unwrap(), Timestamp::UNIX_EPOCH);
@@ -206,10 +209,10 @@ fn the_sync_status_and_the_health_are_independent() {
 fn released_commit_is_pending_before_the_next_poll() {
     let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
-        released: Revision::parse(NEWER),
-        behind: Some(1),
         ..StatusInputs::default()
     };
+    known.stage.released = Revision::parse(NEWER);
+    known.git.behind = Some(1);
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
 
     let text = super::status_text(

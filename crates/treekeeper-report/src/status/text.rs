@@ -213,7 +213,8 @@ pub fn time_rows(status: &ClusterStatus, rows: Rows, now: Timestamp) -> String {
     let zxid = zxid.map(|zxid| format!(", transaction 0x{:x}", zxid.0));
     let drift = status
         .known
-        .drift_at
+        .tree
+        .compared_at
         .map(|at| row("read at", &format!("{at}, drift")));
     row("read at", &format!("{at}{}", zxid.unwrap_or_default())) + &drift.unwrap_or_default()
 }
@@ -228,25 +229,30 @@ fn details(status: &ClusterStatus, shown: Rows) -> Vec<Row> {
     if known.is_behind() {
         let reasons = match shown {
             Rows::Notable => brief_blockers(status),
-            Rows::All => status.blockers().to_vec(),
+            Rows::All => status.blockers(),
         };
         rows.extend(reasons.into_iter().map(|reason| ("blocked", reason)));
     }
     let sync = status.sync().message;
     for held in known
+        .stage
         .held_back
         .iter()
         .filter(|held| shown == Rows::All || !sync.ends_with(&*held.reason))
     {
         rows.push(("held", phrase!("{} is held back: {}", held.commit, held.reason)));
     }
-    if !known.contested.is_empty() {
-        rows.push(("contested", listed(&known.contested, CONTESTED_SHOWN_MAX).into()));
+    if !known.daemon.contested.is_empty() {
+        rows.push((
+            "contested",
+            listed(&known.daemon.contested, CONTESTED_SHOWN_MAX).into(),
+        ));
     }
     rows.extend(status.notes().into_iter().map(|note| ("note", note)));
     rows.extend(status.problems().into_iter().map(|problem| ("problem", problem)));
     rows.extend(
         known
+            .daemon
             .busy
             .iter()
             .map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))),
@@ -272,7 +278,7 @@ fn brief_blockers(status: &ClusterStatus) -> Vec<Phrase> {
         }
     }
     if !poll.is_gated() {
-        reasons.extend(poll.reasons.first().cloned());
+        reasons.extend(poll.errors.first().cloned());
     }
     reasons
 }

@@ -153,7 +153,7 @@ impl Situation<'_> {
         let blocked = self.next_commit().filter(|next| {
             next.attempt
                 .as_ref()
-                .is_some_and(|attempt| !attempt.reasons.is_empty() || attempt.is_of_other_branch)
+                .is_some_and(|attempt| attempt.has_obstacle() || attempt.is_of_other_branch)
         });
         let named = |commit, text| SyncCommand::new(deployer, commit, Overrides::default()).step(Act, text);
         match (commit, blocked) {

@@ -27,15 +27,10 @@ pub fn word(outcome: &Outcome) -> OutcomeWord {
 
 /// Returns the reasons for the outcome; for a plan, the blockers of a sync.
 pub fn sentences(receipt: &Receipt) -> Vec<Phrase> {
-    let reported = |blockers: &[Blocker]| {
-        let reported =
-            |reason: Reason| std::iter::once(reason.text).chain(reason.details.into_iter().map(Phrase::from));
-        reasons(blockers).into_iter().flat_map(reported).collect()
-    };
     match &receipt.outcome {
         Outcome::InSync | Outcome::Applied => Vec::new(),
-        Outcome::Planned => reported(&receipt.blockers),
-        Outcome::Refused(blockers) => reported(blockers),
+        Outcome::Planned => of_blockers(&receipt.blockers),
+        Outcome::Refused(blockers) => of_blockers(blockers),
         Outcome::Stale(stale) => vec![stale.message().into()],
         Outcome::LockHeld(held) => vec![held.to_string().into()],
         Outcome::Invalid(found) => {
@@ -44,6 +39,13 @@ pub fn sentences(receipt: &Receipt) -> Vec<Phrase> {
         }
         Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![Phrase::quotation(&failure.message)],
     }
+}
+
+/// Returns the message of each blocker, followed by its details.
+pub(crate) fn of_blockers(blockers: &[Blocker]) -> Vec<Phrase> {
+    let lines =
+        |reason: Reason| std::iter::once(reason.text).chain(reason.details.into_iter().map(Phrase::from));
+    reasons(blockers).into_iter().flat_map(lines).collect()
 }
 
 /// Returns the codes of the reasons, each once.

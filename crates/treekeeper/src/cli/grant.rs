@@ -10,7 +10,7 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::{SyncPreview, fleet};
 use treekeeper_app::settings::fleet_settings::FleetSettings;
-use treekeeper_model::{Problem, printable};
+use treekeeper_model::{Phrase, Problem, printable};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_report::fleet_plan::FleetPlan;
 use treekeeper_status::outcome::exit::Exit;
@@ -138,7 +138,7 @@ impl GrantArgs {
         }
 
         if self.dry_run {
-            say::warnings(&warnings(&request, &facts));
+            say::warnings(&texts(warnings(&request, &facts)));
             if let Some(note) = reindex_note(&request, &facts) {
                 say::say(&format!("note: {note}"));
             }
@@ -146,7 +146,7 @@ impl GrantArgs {
         }
 
         if judged.is_ok() && self.asks(global) {
-            self.confirm(request.action, &warnings(&request, &facts))?;
+            self.confirm(request.action, &texts(warnings(&request, &facts)))?;
             // The commit may have failed while the prompt was waiting for an answer.
             (request, facts) = surveyed(&settings, &action, reason)?;
         }
@@ -174,7 +174,7 @@ impl GrantArgs {
             let refused = plan
                 .refusal
                 .take()
-                .map(|why| refusal(printable(&why).into_owned()));
+                .map(|why| refusal(printable(&why).into_owned().into()));
             if refused.is_none() || (self.dry_run && !global.json) {
                 show(&plan, global)?;
             }
@@ -278,4 +278,8 @@ fn show(plan: &FleetPlan, global: &Global) -> Result<(), Problem> {
         say::warning(&printable(warning));
     }
     Ok(())
+}
+
+fn texts(warnings: Vec<Phrase>) -> Vec<String> {
+    warnings.into_iter().map(String::from).collect()
 }

@@ -110,7 +110,7 @@ impl Replica {
 
     fn wait_for_standby(&self) {
         waiting::wait("a standby in sync", || {
-            self.is_ok_as(|status| status.known.is_standby)
+            self.is_ok_as(|status| status.known.daemon.is_standby)
         });
     }
 
@@ -234,7 +234,7 @@ fn standby_takes_over_when_the_leader_exits() {
     leader.wait_for_lead();
     let standby = Replica::start(&fixture, "two", RARELY);
     standby.wait_for_standby();
-    assert_eq!(standby.report().known.leader.as_deref(), Some("one"));
+    assert_eq!(standby.report().known.daemon.leader.as_deref(), Some("one"));
     assert!(leader.handle.snapshot().is_leader && !standby.handle.snapshot().is_leader);
     // A hook reaches the leader through whichever replica hears it.
     let second = fixture.commit_tree("/a\n  x = 2\n");

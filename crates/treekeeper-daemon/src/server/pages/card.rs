@@ -221,7 +221,7 @@ fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
     }
 
     // The headline of the page reports a failing fetch.
-    let others = status.amended(|known| known.git_failure = None).problems();
+    let others = status.amended(|known| known.git.failure = None).problems();
     others.into_iter().next()
 }
 

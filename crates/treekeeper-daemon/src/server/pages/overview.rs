@@ -176,7 +176,7 @@ pub(crate) async fn overview(
 /// Returns the newest and the deployed commit, except for the one that an incident shows.
 fn commits(report: &ClusterStatus, known: &Commits) -> Vec<(&'static str, Commit)> {
     let failed = report.failure().map(|(commit, _)| commit);
-    let held_back = report.known.held_back.last().map(|held| &held.commit);
+    let held_back = report.known.stage.held_back.last().map(|held| &held.commit);
     let newest = held_back
         .or(report.target())
         .filter(|newest| Some(*newest) != report.commit());
@@ -217,21 +217,21 @@ fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
                 "standby",
                 phrase!(
                     "the leader is {}",
-                    report.known.leader.as_deref().unwrap_or("another replica")
+                    report.known.daemon.leader.as_deref().unwrap_or("another replica")
                 ),
             )),
             _ => {}
         }
     }
-    if report.known.is_heal_withheld && report.has(Kind::Drifted) {
+    if report.known.daemon.is_heal_withheld && report.has(Kind::Drifted) {
         others.push(("note", HEAL_WITHHELD.into()));
     }
-    if !report.known.contested.is_empty() {
+    if !report.known.daemon.contested.is_empty() {
         others.push((
             "contested",
             phrase!(
                 "{} drifted again after every heal",
-                treekeeper_model::listed(&report.known.contested, LINES_MAX)
+                treekeeper_model::listed(&report.known.daemon.contested, LINES_MAX)
             ),
         ));
     }
@@ -317,7 +317,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         incident: None,
         steps: Vec::new(),
         reindexes: report.reindexes().iter().take(super::ROWS_MAX).cloned().collect(),
-        busy: report.known.busy.clone(),
+        busy: report.known.daemon.busy.clone(),
         branch: report
             .branch()
             .map(|branch| treekeeper_model::printable(branch).into_owned()),
@@ -346,7 +346,7 @@ fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
         return Default::default();
     };
     if !poll.is_gated() {
-        return (poll.reasons.clone(), Vec::new());
+        return (poll.reasons(), Vec::new());
     }
 
     let mut texts = Vec::new();
@@ -375,7 +375,7 @@ fn forms(report: &ClusterStatus) -> impl Iterator<Item = Form> {
     let is_held = report.is_held() || report.has(Kind::Applying);
     let may_pause = !is_held && report.failed_tree().is_none();
     // A standby cannot see whether the leader is working on a pending commit.
-    let may_be_running = report.known.busy.is_some()
+    let may_be_running = report.known.daemon.busy.is_some()
         || report.has(Kind::Applying)
         || (report.has(Kind::Behind) && !report.is_leader());
     [

@@ -103,7 +103,10 @@ impl Preview {
             (Action::Resume(_), _) if !self.lifted.is_empty() => {}
             (action, _) if self.is_read() && !action.takes_lock() => {}
             _ => {
-                let reasons = self.plan().map(|plan| plan.attempt().reasons).unwrap_or_default();
+                let reasons = self
+                    .plan()
+                    .map(|plan| plan.attempt().reasons())
+                    .unwrap_or_default();
                 let refusal = Problem::refused(reasons.first().map_or("there is no plan", |reason| reason));
                 return Err(self.problem.clone().unwrap_or(refusal));
             }

@@ -198,13 +198,14 @@ impl daemon::Process for Process {
         if self.has_bug(Bug::WaitsForHostsAlone) && !status.blockers().is_empty() {
             clock.stopped_at.set(clock.stopped_at.get().or(Some(world.now())));
         }
-        let drift_at = status.known.drift_at;
+        let drift_at = status.known.tree.compared_at;
         let published = Published {
             claim: claim(&status),
             commit: status.commit().map(ToString::to_string),
             target: status.target().map(ToString::to_string),
             reasons: status.blockers().iter().map(ToString::to_string).collect(),
             is_locked_out: known
+                .git
                 .poll
                 .as_ref()
                 .is_some_and(|poll| poll.codes.contains(&Code::LOCK_HELD)),
@@ -223,7 +224,7 @@ impl daemon::Process for Process {
         let is_unknown = known.outage.is_some();
         self.0
             .status
-            .set(Some(status).filter(|_| !known.is_standby && !is_unknown));
+            .set(Some(status).filter(|_| !known.daemon.is_standby && !is_unknown));
     }
 
     async fn announce(&self, notice: Notice) {

@@ -203,6 +203,7 @@ fn holds_failed_change(status: &ClusterStatus) -> bool {
     };
     status
         .known
+        .stage
         .held_back
         .iter()
         .any(|held| is_same_change(&held.wait))

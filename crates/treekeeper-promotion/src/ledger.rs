@@ -69,7 +69,7 @@ pub struct LiftedVerdict {
     state: VerdictState,
     /// When the watch began.
     since: Timestamp,
-    retried_at: Timestamp,
+    pub(super) retried_at: Timestamp,
 }
 
 /// The place of a rollback's target among the verdicts, which only git's ancestry can tell.
@@ -175,6 +175,12 @@ pub enum VerdictState {
 pub(super) struct Progress {
     pub tree: Option<String>,
     pub checked_at: Option<Timestamp>,
+    /// The interval between checks, for a reader without the configuration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub every_ms: Option<u64>,
+    /// Whether a check should have run by now. Only [`Ledger::observe`] sets it.
+    #[serde(skip)]
+    pub is_late: bool,
     /// Whether the last check was healthy with converged hosts, so that the time since then counts.
     pub is_counting: bool,
     /// Whether the hosts have converged and no recent check has seen that. Only [`Ledger::observe`] sets it.

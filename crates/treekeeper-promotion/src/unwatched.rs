@@ -11,8 +11,8 @@ use super::hosts::HostsState;
 use super::ledger::Ledger;
 use super::watch::WatchRules;
 
-/// How late a check may be before the last one no longer describes the present.
-const LATE_MAX: Duration = Duration::from_secs(60);
+/// How long after two intervals the last check still describes the present. A check can take one interval itself.
+const LATE_MAX: Duration = Duration::from_secs(25);
 
 impl Ledger {
     /// Fails the watched commit if a host reports that its deploy has failed.
@@ -37,13 +37,18 @@ impl Ledger {
         now: Timestamp,
     ) {
         let state = HostsState::from(&self.convergence(cluster, hosts, now));
+        let deployed_at = cluster.state.state().and_then(|state| state.at.parse().ok());
+        let retried_at = self.lifted.last().map(|lifted| lifted.retried_at);
         let Some(verdict) = self.watched() else {
             return self.note_hosts(&state, rules);
         };
+        let every = Duration::from_millis(verdict.watch.every_ms.unwrap_or_default()).max(rules.every);
+        let last = verdict.watch.checked_at.max(deployed_at).max(retried_at);
+        verdict.watch.is_late =
+            now.duration_since(last.unwrap_or(verdict.since)).unsigned_abs() > every * 2 + LATE_MAX;
+
         if state == HostsState::Converged {
-            let age = verdict.watch.checked_at.map(|at| now.duration_since(at));
-            let is_late = age.is_some_and(|age| age.unsigned_abs() > rules.every + LATE_MAX);
-            verdict.watch.awaits_check = is_late || !verdict.watch.is_counting;
+            verdict.watch.awaits_check = !verdict.watch.is_counting;
         } else {
             // Only a watcher responds to the failure.
             verdict.watch.only_reports |= matches!(state, HostsState::Failed(_));

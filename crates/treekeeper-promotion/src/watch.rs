@@ -211,6 +211,7 @@ impl Ledger {
         };
 
         verdict.watch.checked_at = Some(now);
+        verdict.watch.every_ms = Some(milliseconds(rules.every));
         let is_good = result.is_ok()
             && *hosts == HostsState::Converged
             && verdict.owed.is_none()
@@ -305,6 +306,16 @@ impl Verdict {
         self.reason.as_ref().and(self.watch.reindexed.as_deref())
     }
 
+    /// Returns when the commit, or the cluster after its rollback, was last checked.
+    pub fn last_check(&self) -> Option<Timestamp> {
+        self.watch.checked_at
+    }
+
+    /// Returns whether a command has found that no check has run for much longer than the interval.
+    pub fn is_check_late(&self) -> bool {
+        self.watch.is_late
+    }
+
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
     pub fn sentence(&self) -> Phrase {
         let origin = self.change.as_ref().map(|change| change.clause());
@@ -362,6 +373,9 @@ impl Verdict {
                     "{} is waiting for the cluster to recover after the rollback",
                     commit
                 )
+            }
+            (VerdictState::Watching, ..) if self.watch.is_late => {
+                phrase!("{} has no verdict, and no recent health check", commit)
             }
             // A proven commit has the tree of one that has passed.
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {

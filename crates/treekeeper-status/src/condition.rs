@@ -14,6 +14,7 @@ use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 
 use super::attempt::Attempt;
 use super::inputs::HeldBack;
+use crate::ReindexReport;
 use crate::drift::{Drift, UnknownDrift};
 use crate::observation::DaemonPresence;
 
@@ -66,14 +67,18 @@ pub enum Condition {
     /// Other clients have changed so many znodes.
     Drifted(Counts),
     /// These Solr collections hold documents from another schema, or may.
-    ReindexOwed(Vec<String>),
+    ReindexOwed(Vec<ReindexReport>),
     /// The cluster is pinned at this commit, but has another one, as after a restore of ZooKeeper.
     OffPin(Revision),
     Pinned(Pin),
     HostsPaused,
+    /// Host deploys stay paused when the stop is lifted.
+    PausedUnderStop,
     SyncsPaused(Pause),
     /// Hosts that are waited for are offline.
     HostsAbsent(Box<HostConvergence>),
+    /// No host is waited for, but all undrained ones are offline, and none is known to have the deployed commit.
+    HostsGone,
     /// The leader's configuration lacks a safeguard of the cluster, as this sentence says.
     Unguarded(String),
     /// An operator's command was refused, or would be.
@@ -110,8 +115,9 @@ pub enum Condition {
     /// The tree cannot be compared with the deployed commit.
     Incomparable(UnknownDrift),
     NoRepository,
-    /// An attempt at these owed reloads has ended without a verdict.
+    /// An attempt at these owed reloads has ended without a verdict, or nobody makes one.
     ReloadDelayed(Phrase),
+    /// The stage's timeout has expired without a verdict, or nothing watches the commit.
     Overdue(Box<Verdict>),
     HostsConverging,
     /// These reloads are owed.
@@ -248,7 +254,11 @@ impl Condition {
                 "the daemon can neither deploy nor heal: {}",
                 Phrase::quotation(why)
             ),
-            Self::GitDown(failure) => Phrase::quotation(&failure.reason),
+            Self::GitDown(GitFailure { since, reason, .. }) => phrase!(
+                "git fetch has been failing since {}: {}",
+                since,
+                Phrase::quotation(reason)
+            ),
             Self::Starting => "the cluster has not been read yet".into(),
             Self::Broken => "the cluster's state cannot be read".into(),
             Self::Failed(tree) | Self::FailedOnHosts(tree) | Self::Suspect(tree) => tree.message(),
@@ -258,8 +268,9 @@ impl Condition {
             | Self::Watching(verdict) => verdict.sentence(),
             Self::Unloaded(failure) => Phrase::quotation(&failure.to_string()),
             Self::SearchFails { .. } => "a search handler is failing".into(),
-            Self::ReindexOwed(names) => {
-                phrase!("a reindex is owed for {}", printable(&listed(names, NAMED_MAX)))
+            Self::ReindexOwed(owed) => {
+                let names = Vec::from_iter(owed.iter().map(|it| &it.collection));
+                phrase!("a reindex is owed for {}", printable(&listed(&names, NAMED_MAX)))
             }
             Self::Stopped(_) => "the cluster is stopped".into(),
             Self::StopDue => {
@@ -269,7 +280,8 @@ impl Condition {
             Self::Drifted(counts) => phrase!("the tree has drifted: {}", Drift::Known(*counts).counted()),
             Self::Pinned(pin) => phrase!("the cluster is pinned {}", pin.reported()),
             Self::OffPin(commit) => phrase!("the pinned commit {} is not deployed", commit),
-            Self::HostsPaused => "host deploys are paused".into(),
+            Self::HostsGone => "all hosts are offline, and none has reported the deployed commit".into(),
+            Self::HostsPaused | Self::PausedUnderStop => "host deploys are paused".into(),
             Self::SyncsPaused(_) => "automatic syncs are paused".into(),
             Self::HealingPaused(_) => "self-healing is paused".into(),
             Self::Refused(attempt) => Phrase::joined(&attempt.reasons(), "; "),
@@ -386,11 +398,14 @@ impl NextCommit {
     }
 
     fn message(&self, predicate: &str) -> Phrase {
-        let subject = self
-            .commit
+        with_reason(phrase!("{} {}", self.name(), predicate), self.reason())
+    }
+
+    /// Returns the commit as the subject of a sentence.
+    pub(crate) fn name(&self) -> Phrase {
+        self.commit
             .as_ref()
-            .map_or("the newest commit".into(), |commit| phrase!("{}", commit));
-        with_reason(phrase!("{} {}", subject, predicate), self.reason())
+            .map_or("the newest commit".into(), |commit| phrase!("{}", commit))
     }
 }
 

@@ -25,8 +25,12 @@ impl ClusterStatus {
 
     /// Returns whether the status has a hold of an earlier status.
     pub fn keeps(&self, hold: &Condition) -> bool {
-        // Any write of `/hosts` renews the note of a stop.
-        self.conditions.contains(hold) || (hold.kind() == Kind::Stopped && self.has(Kind::Stopped))
+        match hold.kind() {
+            // Any write of `/hosts` renews the note of a stop.
+            Kind::Stopped => self.has(Kind::Stopped),
+            Kind::PausedUnderStop => self.has(Kind::PausedUnderStop) || self.has(Kind::HostsPaused),
+            _ => self.conditions.contains(hold),
+        }
     }
 }
 

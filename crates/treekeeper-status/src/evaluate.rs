@@ -105,6 +105,14 @@ fn holds(reading: &ReadingWithDrift) -> Vec<Condition> {
             Condition::HostsPaused
         });
     }
+    if !reading.is_applying()
+        && cluster
+            .stop_note()
+            .is_some_and(|note| note.has_replaced_a_pause())
+    {
+        all.push(Condition::PausedUnderStop);
+    }
+
     // Of several pauses, the longest determines when the work resumes.
     let mut pauses: Vec<_> = reading.pauses.iter().collect();
     pauses.sort_by_key(|pause| Reverse(pause.hold.until()));
@@ -248,6 +256,8 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
     }
     if !hosts.absences.is_empty() || !hosts.vanished.is_empty() {
         all.push(Condition::HostsAbsent(Box::new(hosts.clone())));
+    } else if are_hosts_gone(reading) {
+        all.push(Condition::HostsGone);
     }
     if let Some(commit) = reading.commit.clone()
         && !hosts.holding.is_empty()
@@ -259,6 +269,22 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
         });
     }
     all
+}
+
+/// Returns whether all undrained hosts are offline, and none of them has deployed the cluster's commit.
+fn are_hosts_gone(reading: &ReadingWithDrift) -> bool {
+    let cluster = reading.cluster();
+    let (Some(commit), Some(records)) = (&reading.commit, &cluster.host_records) else {
+        return false;
+    };
+    let is_drained = |name: &str| records.entry(name).is_some_and(|entry| entry.drained.is_some());
+    let mut deploys = cluster
+        .missing_hosts()
+        .filter_map(|(_, entry)| entry.last_deploy.as_ref());
+
+    !reading.missing.is_empty()
+        && cluster.hosts.iter().all(|host| is_drained(&host.name))
+        && !deploys.any(|last| last.has_succeeded && last.commit == commit.as_str())
 }
 
 /// Returns the hosts whose failure is their own.
@@ -323,15 +349,19 @@ fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
     }
     let reindexes = &reading.after_sync.reindexes;
     if !reindexes.is_empty() {
-        let names = reindexes.iter().map(|it| it.collection.clone());
-        all.push(Condition::ReindexOwed(names.collect()));
+        all.push(Condition::ReindexOwed(reindexes.clone()));
     }
+
+    // Work that nobody is doing is no progress.
+    let has_daemon = missing_daemon(known, reading).is_none();
     if let Some(owed) = reading.after_sync.owed.clone() {
-        all.push(if reading.after_sync.is_delayed {
-            Condition::ReloadDelayed(owed)
-        } else {
-            Condition::Reloading(owed)
-        });
+        all.push(
+            if reading.after_sync.is_delayed || !(has_daemon || reading.is_busy()) {
+                Condition::ReloadDelayed(owed)
+            } else {
+                Condition::Reloading(owed)
+            },
+        );
     }
     if let Some(verdict) = reading
         .verdict
@@ -339,7 +369,7 @@ fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
         .filter(|verdict| verdict.state == VerdictState::Watching)
     {
         let verdict = Box::new(verdict.clone());
-        all.push(if verdict.overdue {
+        all.push(if verdict.overdue || (!has_daemon && verdict.is_check_late()) {
             Condition::Overdue(verdict)
         } else {
             Condition::Watching(verdict)

@@ -4,18 +4,19 @@
 //! crate is pure, and knows neither those layouts nor how the observations are made.
 //!
 //! Start with [`ClusterStatus`], which derives each [`Condition`] from the [`StatusInputs`]. [`observation`] is one
-//! reading of a cluster, [`next`] has the steps, and [`outcome`] gives the result of an operation its exit code.
+//! reading of a cluster, [`next`] has the steps, [`StatusRows`] the screens, and [`outcome`] gives the result of an operation its exit code.
 
 mod attempt;
-mod briefing;
 mod concealed;
 mod condition;
 pub mod drift;
 mod effect;
 mod evaluate;
+mod headline;
+mod holds;
 pub mod hosts;
+mod incident;
 mod inputs;
-mod mentions;
 pub mod next;
 pub mod observation;
 pub mod outcome;
@@ -23,7 +24,7 @@ pub mod owed;
 mod parts;
 pub mod reading;
 mod reading_sentence;
-mod sentence;
+mod rows;
 mod table;
 mod without_data;
 
@@ -32,12 +33,13 @@ use std::sync::Arc;
 use treekeeper_model::{GitFailure, Phrase, Revision, phrase};
 
 pub use attempt::Attempt;
-pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
 pub use condition::{Cause, Condition, FailedTree, Kind};
+pub use headline::{Headline, capitalized};
+pub use holds::HoldRow;
 pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, Source, StageFacts, StatusInputs};
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
-pub use sentence::{HEAL_WITHHELD, capitalized};
+pub use rows::{DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRow, StatusRows, Topic};
 pub use without_data::facts_without_data;
 pub use without_data::{STEP_FAILED, WITHHELD};
 
@@ -257,77 +259,43 @@ impl ClusterStatus {
         self.reading().map(ReadingWithDrift::convergence)
     }
 
-    /// Returns the failure of this replica's fetches, and that of the leader's; safe to print.
-    pub fn fetch_failures(&self) -> [Option<Phrase>; 2] {
-        let own = self
-            .known
-            .git
-            .failure
-            .as_ref()
-            .map(|GitFailure { since, reason, .. }| {
-                phrase!(
-                    "git fetch has been failing since {}: {}",
-                    since,
-                    Phrase::quotation(reason)
-                )
-            });
-        let of_leader = self.known.daemon.leader_git_failure.as_ref().map(|(since, why)| {
-            phrase!(
-                "the leader's git fetch has been failing since {}: {}",
-                Phrase::time(since),
-                Phrase::quotation(why)
-            )
-        });
-        [own, of_leader]
+    /// Returns the failure of this replica's fetches, or else that of the leader's; safe to print.
+    pub fn fetch_failure(&self) -> Option<Phrase> {
+        let own = self.find(Kind::GitDown).map(Condition::message);
+        own.or_else(|| self.leader_fetch_failure())
+    }
+
+    fn leader_fetch_failure(&self) -> Option<Phrase> {
+        let (since, why) = self.known.daemon.leader_git_failure.as_ref()?;
+        Some(phrase!(
+            "the leader's git fetch has been failing since {}: {}",
+            Phrase::time(since),
+            Phrase::quotation(why)
+        ))
+    }
+
+    /// Returns the ids of the commits that are named by their subjects.
+    pub fn commits(&self) -> Vec<String> {
+        let held_back = self.known.stage.held_back.iter().map(|held| &held.commit);
+        let of_incident = self
+            .failed_tree()
+            .into_iter()
+            .flat_map(|failed| failed.last_good.iter().chain([&failed.commit]));
+        held_back
+            .chain(self.commit())
+            .chain(self.target())
+            .chain(self.known.pending_release())
+            .chain(of_incident)
+            .chain(self.reindexes().iter().filter_map(|it| it.commit.as_ref()))
+            .chain(self.failed_change().and_then(FailedChange::only_commit))
+            .chain(self.verdict().map(|verdict| &verdict.commit))
+            .map(ToString::to_string)
+            .collect()
     }
 
     /// Returns the reindexes that are owed.
     pub fn reindexes(&self) -> &[ReindexReport] {
         self.reading()
             .map_or(&[], |reading| &reading.after_sync.reindexes)
-    }
-
-    /// Returns the daemon's current failures; safe to print.
-    pub fn problems(&self) -> Vec<Phrase> {
-        let known = &self.known;
-        let [git, of_leader] = self.fetch_failures();
-        let heal = known
-            .daemon
-            .heal_failure
-            .as_ref()
-            .map(|why| phrase!("self-healing failed: {}", Phrase::quotation(why)));
-
-        let compared = known
-            .cluster
-            .as_ref()
-            .and_then(|(cluster, _)| match &cluster.drift {
-                Drift::Unknown(
-                    why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
-                ) => Some(phrase!("the tree cannot be compared: {}", why)),
-                _ => None,
-            });
-
-        let steps = known.cluster.iter().flat_map(|(reading, _)| {
-            // The first sentence is about the owed steps, which are no problem until an attempt ends without a
-            // verdict.
-            let is_running = reading.after_sync.owed.is_some() && !reading.after_sync.is_delayed;
-            reading.after_sync.sentences().skip(usize::from(is_running))
-        });
-        let ledger = known.observation().and_then(|it| it.records.ledger.fault());
-        let rejection_warning = self.find(Kind::Suspect).map(Condition::message);
-
-        [
-            known.reading().and_then(ReadingWithDrift::rewind_notice),
-            git,
-            of_leader,
-            heal,
-            compared,
-            ledger.map(|fault| fault.to_string().into()),
-            rejection_warning,
-        ]
-        .into_iter()
-        .flatten()
-        .chain(steps)
-        .collect()
     }
 }

@@ -1,5 +1,6 @@
 //! The owed and failed reloads, reindexes and `[[after_sync]]` commands in the status of a cluster.
 
+use crate::observation::DaemonPresence;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::{FollowUps, StepFailure};
@@ -17,7 +18,7 @@ pub struct FollowUpReport {
     pub failures: Vec<StepFailure>,
     /// The Solr replicas that have missed a reload and may run older files, as one sentence for each configset.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub skipped: Vec<String>,
+    pub skipped: Vec<Phrase>,
     /// The Solr collections that hold documents from another schema, or may.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reindexes: Vec<ReindexReport>,
@@ -41,21 +42,28 @@ pub struct ReindexReport {
 
 impl ReindexReport {
     /// Returns the report of a stored reindex.
-    pub fn of(reindex: &Reindex) -> ReindexReport {
+    pub fn of(reindex: &Reindex, daemon: DaemonPresence) -> ReindexReport {
+        // Only a daemon keeps the count current.
+        let age = match reindex.counted_at {
+            _ if daemon == DaemonPresence::Running || reindex.count.is_none() => Phrase::default(),
+            Some(at) => phrase!(" (last counted {})", at),
+            None => " (as of the last count)".into(),
+        };
+
         ReindexReport {
             collection: reindex.collection.clone(),
             fields: reindex.formats.keys().cloned().collect(),
             commit: reindex.commit.clone(),
             documents: reindex.count,
             obstacle: reindex.obstacle.clone(),
-            message: reindex.sentence(),
+            message: reindex.sentence().then(&age),
         }
     }
 }
 
 impl FollowUpReport {
     /// Returns the report of a cluster that has the commit `current`.
-    pub fn of(stored: &FollowUps, current: Option<&Revision>) -> FollowUpReport {
+    pub fn of(stored: &FollowUps, current: Option<&Revision>, daemon: DaemonPresence) -> FollowUpReport {
         // The health names a denied record, which need not hold a step that is due.
         let is_denied = stored.owed.fault().is_some_and(RecordFault::is_denied);
         let owed = if is_denied { None } else { stored.due(current) };
@@ -69,7 +77,10 @@ impl FollowUpReport {
                 .known_skipped()
                 .map(|skipped| skipped.sentences())
                 .unwrap_or_default(),
-            reindexes: stored.owed_reindexes().map(ReindexReport::of).collect(),
+            reindexes: stored
+                .owed_reindexes()
+                .map(|it| ReindexReport::of(it, daemon))
+                .collect(),
         }
     }
 
@@ -83,14 +94,10 @@ impl FollowUpReport {
         self.failures.iter().find(|it| it.is_refusal)
     }
 
-    /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
-    pub fn sentences(&self) -> impl Iterator<Item = Phrase> {
-        let failed = self.failures.iter();
+    /// Returns a sentence for each failure but [`FollowUpReport::refusal`], and those about skipped replicas; safe to print.
+    pub fn other_failures(&self) -> impl Iterator<Item = Phrase> {
+        let failed = self.failures.iter().filter(|it| Some(*it) != self.refusal());
         let failed = failed.map(|it| phrase!("{} (at {})", Phrase::quotation(&it.to_string()), it.at));
-        self.owed
-            .clone()
-            .into_iter()
-            .chain(failed)
-            .chain(self.skipped.iter().cloned().map(Phrase::from))
+        failed.chain(self.skipped.iter().cloned())
     }
 }

@@ -6,9 +6,10 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, Host, Meaning};
+use treekeeper_model::follow_up::CLAIM_PATH;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, Zxid, phrase};
+use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, ZnodePath, Zxid, phrase};
 use treekeeper_promotion::{Ledger, Verdict, VerdictState};
 use treekeeper_sync::gate::HostConvergence;
 
@@ -103,7 +104,7 @@ impl ReadingWithDrift {
             paused: version == Ok(ClusterVersion::Paused),
             pauses,
             verdict: shown_verdict(&observation),
-            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref()),
+            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref(), records.daemon),
             drift,
             ahead: None,
             files: None,
@@ -194,6 +195,13 @@ impl ReadingWithDrift {
     /// Returns whether a sync has batches left.
     pub fn is_applying(&self) -> bool {
         self.observation.cluster.state.is_applying()
+    }
+
+    /// Returns whether a process holds the lock, or runs the owed steps.
+    pub(crate) fn is_busy(&self) -> bool {
+        let claim = ZnodePath::fixed(CLAIM_PATH);
+        let mut names = self.cluster().own_names.iter().flatten();
+        !self.observation.contenders.is_empty() || names.any(|name| name == claim.name())
     }
 
     /// Returns whether `/hosts` or the state cannot be understood.

@@ -4,26 +4,8 @@ use treekeeper_model::cluster::{ClusterReading, Phase};
 use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
 use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
 
-/// Summarizes the state of a cluster in one sentence.
+/// Describes a state that is broken or between two commits, or else how far the hosts have converged.
 pub(super) fn reading_sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase {
-    let condition = condition(cluster, convergence);
-    let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
-    match cluster.pin() {
-        Some(pin) if !is_stopped => {
-            let condition = condition.without_ending(&['.']);
-            phrase!(
-                "{}, pinned by {} since {}.",
-                condition,
-                printable(&pin.by),
-                Phrase::time(&printable(&pin.at))
-            )
-        }
-        _ => condition,
-    }
-}
-
-/// Describes the cluster's most serious condition, or else how far its hosts have converged.
-fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase {
     if cluster.hosts_node.is_none() {
         return phrase!("Never synced: {} does not exist.", cluster.hosts_path.to_string());
     }
@@ -42,9 +24,6 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
     }
 
     let state = cluster.state.state();
-    if version == ClusterVersion::Stop {
-        return stop_sentence(cluster);
-    }
     if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
         let to = Phrase::commit(state.applying_commit());
         return phrase!(
@@ -53,9 +32,6 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
             state.steps,
             to
         );
-    }
-    if version == ClusterVersion::Paused {
-        return "Paused: hosts will not deploy.".into();
     }
     if let Some(why) = cluster.host_fault_summary() {
         return phrase!("Convergence is unknown: {}.", why);
@@ -93,24 +69,6 @@ fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase 
             missing
         ),
     }
-}
-
-/// Returns the sentence about a stop.
-fn stop_sentence(cluster: &ClusterReading) -> Phrase {
-    let note = match gate::stopped(cluster, &Policy::default(), None) {
-        Some(Blocker::Stopped { note: Some(note), .. }) => note,
-        Some(Blocker::Stopped {
-            since: Some(since), ..
-        }) => phrase!("since {} (by a host or a manual edit)", since),
-        _ => "by a host or a manual edit".into(),
-    };
-    let failing = cluster.hosts.iter().filter(|host| host.error.is_some()).count();
-    let failing = match failing {
-        0 => Phrase::default(),
-        1 => " 1 host reports an error.".into(),
-        several => phrase!(" {} hosts report errors.", several),
-    };
-    phrase!("ALL STOP, {}.{}", note, failing)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::ClusterStatus;
 use super::condition::Condition;
 use super::condition::Kind::{self, *};
 use super::parts::{Health, HealthReason, State, SyncReason, SyncStatus};
+use crate::Topic;
 use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
 
@@ -16,7 +17,7 @@ type Cell<T> = Option<(u8, T)>;
 struct Meaning {
     /// Ranked by [`State::rank`].
     state: State,
-    /// The exit code of `status --exit-code`. Its rank also chooses the headline.
+    /// The exit code of `status --exit-code`.
     exit: Cell<Exit>,
     sync: Cell<SyncReason>,
     health: Cell<HealthReason>,
@@ -78,6 +79,8 @@ fn meaning(kind: Kind) -> Meaning {
         Watching        => (W::Watching,    None,                        None,                        Some((22, H::Watching))),
         Ungated         => (W::Ungated,     None,                        None,                        None),
         HealingPaused   => (W::Ok,          None,                        None,                        None),
+        PausedUnderStop => (W::Ok,          None,                        None,                        None),
+        HostsGone       => (W::Ok,          None,                        None,                        Some((23, H::NoVerdict))),
         HostsAtFault    => (W::Ok,          None,                        None,                        None),
         FailedInStage   => (W::Ok,          None,                        None,                        None),
         NoDaemon        => (W::Ok,          None,                        None,                        None),
@@ -87,6 +90,84 @@ fn meaning(kind: Kind) -> Meaning {
         Locked          => (W::Ok,          None,                        None,                        None),
     };
     Meaning { state, exit, sync, health }
+}
+
+/// The place of a condition on a screen.
+pub(crate) struct Layout {
+    pub topic: Topic,
+    /// The label of its row; empty if it has none, or if it is a hold or a blocker, which label their own.
+    pub label: &'static str,
+    pub lead: Lead,
+    pub title: &'static str,
+}
+
+/// The first line of the text, if the headline is about a condition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lead {
+    Title,
+    Message,
+    /// The sentence about the version and the hosts.
+    Reading,
+}
+
+#[rustfmt::skip]
+pub(crate) fn layout(kind: Kind) -> Layout {
+    use {Lead as L, Topic as T};
+
+    let (topic, label, lead, title) = match kind {
+        Unreachable      => (T::Other,      "problem",  L::Title,   "ZooKeeper is unavailable"),
+        Starting         => (T::Other,      "",         L::Title,   "The daemon is starting"),
+        UnreadRecord     => (T::Other,      "problem",  L::Title,   "The health is unknown"),
+        Broken           => (T::Reading,    "problem",  L::Reading, "The health is unknown"),
+        Failed | FailedOnHosts | Suspect => (T::Failure, "cause", L::Title,
+            "The deployed commit failed and is still live"),
+        StillUnhealthy => (T::Failure, "cause", L::Title,
+            "Rolled back, but the cluster is still unhealthy, so the commit may not be the cause"),
+        RolledBack => (T::Failure, "cause", L::Title,
+            "Rolled back, but the recovery is not confirmed yet"),
+        HostsBroken      => (T::Other,      "problem",  L::Message, "Hosts cannot deploy"),
+        Unloaded         => (T::Other,      "reload",   L::Message, "The application refuses the live files"),
+        Stopped | BlockedByStop => (T::Hold, "", L::Title,
+            "ALL STOP: nothing is deployed until you resume"),
+        StopDue          => (T::Other,      "stop",     L::Message, "A stop is stored for this cluster"),
+        Applying         => (T::Reading,    "applying", L::Reading, "A sync is incomplete"),
+        SearchFails => (T::Other, "", L::Title,
+            "Searches are failing, and the commit has no verdict"),
+        Drifted          => (T::Other,      "drift",    L::Message, "The tree has drifted"),
+        ReindexOwed      => (T::Other,      "",         L::Message, "A reindex is owed"),
+        OffPin           => (T::Other,      "note",     L::Message, "Syncs are blocked"),
+        Pinned | BlockedByPin => (T::Hold,       "",         L::Title,   "Rolled back and pinned"),
+        HostsPaused      => (T::Hold,       "",         L::Title,   "Host deploys are paused"),
+        SyncsPaused      => (T::Hold,       "",         L::Title,   "Automatic syncs are paused"),
+        HostsAbsent      => (T::Other,      "",         L::Reading, "Hosts are offline"),
+        HostsGone        => (T::Other,      "problem",  L::Title,   "No host has the deployed commit"),
+        Unguarded        => (T::Other,      "problem",  L::Message, "Syncs are blocked"),
+        OtherFiles       => (T::Other,      "files",    L::Message, "Syncs are blocked"),
+        Withheld         => (T::NextCommit, "",         L::Title,   "The next commit is waiting"),
+        Blocked          => (T::NextCommit, "",         L::Title,   "The next commit is blocked"),
+        HostsConverging | BlockedByHosts => (T::Other,      "",         L::Reading, "Hosts have not converged"),
+        GitDown => (T::Git, "problem", L::Title,
+            "The repository cannot be fetched, so newer commits may be missing"),
+        Stalled          => (T::Git,        "problem",  L::Message, "Syncs are blocked"),
+        Behind | Released => (T::NextCommit, "pending",  L::Message, "The next commit is waiting for a sync"),
+        Undeployed | NeverSynced => (T::Other,      "",         L::Reading, "No commit is deployed"),
+        VersionChanged   => (T::Other,      "",         L::Title,   "The cluster version was changed manually"),
+        HostsHolding     => (T::Other,      "note",     L::Message, "Hosts are holding their version"),
+        Incomparable     => (T::Git,        "drift",    L::Title,   "The drift is unknown"),
+        NoRepository     => (T::Reading,    "drift",    L::Reading, "The drift is unknown"),
+        ReloadDelayed    => (T::Verdict,    "reload",   L::Title,   "The application may not have loaded the commit"),
+        Reloading        => (T::Verdict,    "reload",   L::Title,   "A reload is running"),
+        Overdue          => (T::Verdict,    "verdict",  L::Message, "The health is unknown"),
+        Watching         => (T::Verdict,    "verdict",  L::Message, "The deployed commit is being watched"),
+        Observing        => (T::Other,      "",         L::Title,   "The tree is being compared"),
+        HeldBack         => (T::Other,      "held",     L::Message, "The next commit is waiting"),
+        Ungated          => (T::Other,      "note",     L::Message, "The deployed commit bypassed the stages"),
+        NoDaemon         => (T::Daemon,     "daemon",   L::Title,   "No daemon is running"),
+        Standby          => (T::Other,      "standby",  L::Title,   ""),
+        BetweenBatches | PausedUnderStop | HealingPaused | Refused | HostsAtFault | FailedInStage | Unconfigured
+        | Reverted | Reintroduced | Locked => (T::Other, "", L::Title, ""),
+    };
+    Layout { topic, label, lead, title }
 }
 
 impl Condition {
@@ -101,8 +182,7 @@ impl ClusterStatus {
     pub fn state(&self) -> State {
         let states = self.conditions.iter().map(Condition::state);
         match states.min_by_key(|state| state.rank()).unwrap_or(State::Ok) {
-            // Nothing deploys the next commit or notices a failure, so the cluster must not look well.
-            State::Ok | State::Watching if self.daemon() == DaemonPresence::Down => State::Unknown,
+            State::Ok | State::Watching if self.is_doubted() => State::Unknown,
             state => state,
         }
     }
@@ -110,12 +190,18 @@ impl ClusterStatus {
     /// Returns the exit code of `status --exit-code`.
     pub fn exit(&self) -> Exit {
         match self.first(|row| row.exit).map_or(Exit::Done, |(_, exit)| exit) {
-            Exit::Done if self.daemon() == DaemonPresence::Down => Exit::Unknown,
+            Exit::Done if self.is_doubted() => Exit::Unknown,
             exit => exit,
         }
     }
 
-    /// Returns the condition that determines the headline and the exit code.
+    /// Returns whether the cluster must not look well: nothing would deploy the next commit or notice a failure, no
+    /// host runs the commit, or a requested fetch has failed.
+    fn is_doubted(&self) -> bool {
+        self.daemon() == DaemonPresence::Down || self.has(Kind::HostsGone) || self.known.git.is_missed
+    }
+
+    /// Returns the condition that determines the exit code.
     pub fn leading(&self) -> Option<&Condition> {
         self.first(|row| row.exit).map(|(condition, _)| condition)
     }

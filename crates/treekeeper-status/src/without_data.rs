@@ -57,7 +57,11 @@ impl ReadingWithDrift {
         let observation = Arc::make_mut(&mut self.observation);
         observation.remove_data();
 
-        self.after_sync = FollowUpReport::of(&observation.follow_ups, observation.cluster.current().as_ref());
+        self.after_sync = FollowUpReport::of(
+            &observation.follow_ups,
+            observation.cluster.current().as_ref(),
+            observation.records.daemon,
+        );
         self.verdict.iter_mut().for_each(remove_causes);
         for host in &mut self.hosts {
             withhold(&mut host.repair_error);

@@ -10,6 +10,7 @@ use treekeeper_session::{self as zk, Session};
 use treekeeper_solr::{DeclaredCollection, SolrCloud};
 use treekeeper_status::ReindexReport;
 use treekeeper_status::drift::Compared;
+use treekeeper_status::observation::DaemonPresence;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, KnownCommits};
 
@@ -96,7 +97,7 @@ impl Inventory {
                     .owed_reindexes()
                     .find(|it| it.collection == live.name && SolrCloud::root_of(&it.configset) == *root);
                 rows.push(CollectionRow {
-                    reindex: reindex.map(ReindexReport::of),
+                    reindex: reindex.map(|it| ReindexReport::of(it, DaemonPresence::None)),
                     ..CollectionRow::live(live, had_core, declaration, &aliases)
                 });
             }

@@ -303,7 +303,7 @@ fn rejected(verdict: &Verdict) -> Conclusion {
     );
     if verdict.still_unhealthy.is_some() {
         ended.lines.push(Line::warning(
-            "the service has not recovered: it may keep using the failed value until it is restarted",
+            "the check also fails after the rollback, so the commit may not be the cause",
         ));
     } else if verdict.is_rechecking() {
         ended.lines.push(Line::warning(

@@ -1,5 +1,6 @@
 //! The check of the owed reindexes. It needs no claim: a result is stored only if its record has not changed.
 
+use jiff::SignedDuration;
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
 use treekeeper_model::skipped::SkippedReplicas;
@@ -12,6 +13,9 @@ use crate::connection::ClusterClient;
 use crate::runtime::Runtime;
 use crate::service::Service;
 use crate::store::{follow_ups, ledger, records};
+
+/// The age from which a count is stored again although it has not changed.
+const COUNT_AGE_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 impl<S: Service> Steps<'_, S> {
     /// Counts the old documents of each collection, and ends the reindexes that are done.
@@ -40,9 +44,10 @@ impl<S: Service> Steps<'_, S> {
             is_watched: ledger.is_judging(reindex.commit.as_ref()),
             reindex: reindex.clone(),
         }));
+        let now = self.session.time();
         let terms = ReindexTerms {
             may_reload: obstacle(&cluster).is_none(),
-            now: self.session.time(),
+            now,
         };
         let checking = self.service.check_reindexes(self.session, &due, terms, &cluster);
         let results = self.service.runtime().until_cancelled(self.cancel, checking);
@@ -58,6 +63,18 @@ impl<S: Service> Steps<'_, S> {
             receipt.note_once([format!("{} has no old documents left", printable(&collection))]);
             receipt.follow_up.reloaded.retain(|other| *other != collection);
             receipt.follow_up.reloaded.push(collection);
+        }
+
+        for (before, after) in &mut results.changes {
+            let Some(after) = after.as_mut().filter(|it| it.obstacle.is_none()) else {
+                continue;
+            };
+            let is_recent = before
+                .counted_at
+                .is_some_and(|at| now.duration_since(at) < COUNT_AGE_MAX);
+            if after.count != before.count || !is_recent {
+                after.counted_at = Some(now);
+            }
         }
 
         // The check may have seen the files of a newer operation, which Solr has not loaded.
@@ -93,7 +110,7 @@ impl<S: Service> Steps<'_, S> {
         for reindex in left.owed_reindexes() {
             receipt.warn_once(format!("a reindex is owed for {}", reindex.sentence()));
         }
-        if left.owed_reindexes().next().is_some() {
+        if left.owed_reindexes().any(Reindex::has_old_documents) {
             receipt.note_once([format!("to reindex, {HOW_TO_REINDEX}")]);
         }
         Ok(())

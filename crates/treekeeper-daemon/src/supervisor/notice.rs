@@ -85,7 +85,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
 /// Returns the activities for a stop or a blocked commit that an earlier status did not have.
 pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Note> {
     let mut notes = Vec::new();
-    if let Some(origin) = new.stop_origin()
+    if let Some(origin) = new.find(Kind::Stopped).and_then(|stop| new.hold_origin(stop))
         && !old.has(Kind::Stopped)
     {
         notes.push(Note::new(

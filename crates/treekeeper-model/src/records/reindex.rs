@@ -73,6 +73,9 @@ pub struct Reindex {
     /// The search handler that counts the documents.
     pub handler: Option<String>,
     pub count: Option<DocumentCount>,
+    /// When that count was made, or confirmed; at most a minute before the last count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counted_at: Option<Timestamp>,
     /// The most documents that were counted.
     pub documents_max: u64,
     /// Why the last attempt could not count the documents or end the reindex; safe to print.
@@ -166,6 +169,7 @@ impl Reindexes {
             is_confirmed: was_confirmed || !change.unconfirmed.contains(collection),
             handler: None,
             count: None,
+            counted_at: None,
             documents_max: 0,
             obstacle: None,
             refilled_at: None,
@@ -179,6 +183,11 @@ impl Reindex {
     /// Returns whether the collection is not known to be free of old documents.
     pub fn is_owed(&self) -> bool {
         self.refilled_at.is_none()
+    }
+
+    /// Returns whether the last attempt has counted old documents.
+    pub fn has_old_documents(&self) -> bool {
+        self.obstacle.is_none() && self.count.is_some_and(|count| count.old > 0)
     }
 
     /// Describes the progress, such as `products: 12,400 of 50,000 documents predate COMMIT`; safe to print.
@@ -205,7 +214,10 @@ impl Reindex {
             }
             None => phrase!("documents may predate {}", change),
         };
-        let obstacle = self.obstacle.as_ref().map(|why| phrase!("; {}", why));
+        let obstacle = self
+            .obstacle
+            .as_ref()
+            .map(|why| phrase!("; {}", Phrase::quotation(why)));
         let name = printable(&self.collection);
         phrase!("{}: {}{}", name, progress, obstacle.unwrap_or_default())
     }

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::record::{self, Declaration, Record};
-use crate::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use crate::{NAMED_DETAILED_MAX, Phrase, ZnodePath, listed, phrase, printable};
 
 /// The znode of [`SkippedReplicas`].
 pub const SKIPPED_PATH: &str = record::SKIPPED.path;
@@ -65,22 +65,25 @@ impl SkippedReplicas {
     }
 
     /// Returns a sentence for each configset; safe to print.
-    pub fn sentences(&self) -> Vec<String> {
+    pub fn sentences(&self) -> Vec<Phrase> {
         let outlook = match &self.failure {
-            Some(failure) => format!("the last attempt failed: {}", failure.reason),
-            None => "the daemon or the next sync will reload each replica once it is active and writable"
-                .to_owned(),
+            Some(failure) => phrase!("the last attempt failed: {}", Phrase::quotation(&failure.reason)),
+            None => {
+                "the daemon or the next sync will reload each replica once it is active and writable".into()
+            }
         };
         let sentence = |(configset, cores): (&ZnodePath, &Cores)| {
             let names: Vec<String> = cores
                 .iter()
                 .map(|(core, node)| format!("{core} on {node}"))
                 .collect();
-            printable(&format!(
-                "{} missed the reload for {configset}; {outlook}",
-                listed(&names, NAMED_DETAILED_MAX)
-            ))
-            .into_owned()
+            phrase!(
+                "{} missed the reload for {}; {}",
+                listed(&names, NAMED_DETAILED_MAX),
+                configset.as_str(),
+                outlook
+            )
+            .printable()
         };
         self.configsets.iter().map(sentence).collect()
     }

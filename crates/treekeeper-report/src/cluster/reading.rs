@@ -25,17 +25,18 @@ pub enum Rows {
 /// A row of a status: its label, which is empty if it continues another row, and its text.
 pub(crate) type Row = (&'static str, Phrase);
 
-/// Returns the report's rows in a status, with the rows of the `deployed` commit and the `branch`.
+/// Returns the report's rows in a status, with the rows of the `deployed` commit and the `branch`. The hosts' rows
+/// leave out `quoted_error`.
 pub(crate) fn reading_rows(
     reading: &ReadingWithDrift,
     deployed: Option<Row>,
     branch: Option<Row>,
+    quoted_error: Option<&str>,
     rows: Rows,
     now: Timestamp,
 ) -> Vec<Row> {
     let cluster = &reading.observation.cluster;
     let mut lines = Vec::new();
-    lines.extend(reading.after_sync.sentences().map(|text| ("reload", text)));
     if let Ok(version) = cluster.version()
         && cluster.hosts_node.is_some()
         && (rows == Rows::All || reading.names_another_version())
@@ -62,12 +63,11 @@ pub(crate) fn reading_rows(
     }
 
     let has_no_drift = matches!(reading.drift, Drift::Known(..)) && !reading.drift.is_found();
-    if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
+    if cluster.deployed().is_some() && rows == Rows::All && has_no_drift {
         lines.push(("drift", reading.drift.reported()));
     }
 
     lines.extend(branch);
-    lines.extend(reading.files.iter().map(|files| ("files", files.clone().into())));
 
     let denied = reading.denied();
     let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
@@ -82,7 +82,7 @@ pub(crate) fn reading_rows(
     lines.extend(rollout.map(|rollout| ("rollout", rollout.text(now).into())));
     lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| ("rollout", text.into())));
     if rows == Rows::All || reading.has_notable_hosts() {
-        lines.extend(host_lines(reading));
+        lines.extend(host_lines(reading, quoted_error));
     }
 
     let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
@@ -98,7 +98,7 @@ pub(crate) fn reading_rows(
 }
 
 /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
-fn host_lines(reading: &ReadingWithDrift) -> Vec<Row> {
+fn host_lines(reading: &ReadingWithDrift, quoted_error: Option<&str>) -> Vec<Row> {
     let cluster = &reading.observation.cluster;
     let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
     let missing = reading.missing.iter();
@@ -108,7 +108,7 @@ fn host_lines(reading: &ReadingWithDrift) -> Vec<Row> {
     if all <= ROWS_MAX {
         return hosts
             .iter()
-            .map(|host| host_line(host, cluster))
+            .map(|host| host_line(host, cluster, quoted_error))
             .chain(missing)
             .collect();
     }
@@ -133,7 +133,7 @@ fn host_lines(reading: &ReadingWithDrift) -> Vec<Row> {
         ),
     );
 
-    let line = |host: &&Host| host_line(host, cluster);
+    let line = |host: &&Host| host_line(host, cluster, quoted_error);
     let troubled = failed
         .iter()
         .map(line)
@@ -170,17 +170,6 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<Row> {
         ));
     }
 
-    if !is_clean {
-        let to = state.applying_commit();
-        lines.push((
-            "applying",
-            phrase!("{}, {} of {} batches applied", to, state.step, state.steps),
-        ));
-        let by = plain(&state.by);
-        let at = plain(&state.at);
-        lines.push(("", phrase!("started by {} at {}", by, at)));
-    }
-
     // A commit with the same tree as the deployed one is only recorded as seen, and `/hosts` keeps its
     // version.
     let seen = state.seen.as_ref();
@@ -196,7 +185,7 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<Row> {
     lines
 }
 
-fn host_line(host: &Host, cluster: &ClusterReading) -> Row {
+fn host_line(host: &Host, cluster: &ClusterReading, quoted_error: Option<&str>) -> Row {
     let absent = if host.version.fault().is_some() {
         "unknown"
     } else {
@@ -212,10 +201,11 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> Row {
     } else {
         ""
     };
-    let error = host
-        .truncated_error()
-        .map(|error| phrase!("  error: {}", Phrase::quotation(&error)))
-        .unwrap_or_default();
+    let error = match host.truncated_error() {
+        Some(_) if host.error.as_deref() == quoted_error => "  error".into(),
+        Some(error) => phrase!("  error: {}", Phrase::quotation(&error)),
+        None => Phrase::default(),
+    };
     let repair = host.truncated_repair_error();
     let repair = repair.map_or_else(Phrase::default, |why| {
         phrase!("  cannot repair its files: {}", Phrase::quotation(&why))

@@ -185,7 +185,7 @@ impl NotifiedState {
             && self.refused.as_ref() != Some(&refused)
         {
             self.refused = Some(refused);
-            news.push(alone(Event::Refused, report.sentence(), report.target()));
+            news.push(alone(Event::Refused, leading_sentence(report), report.target()));
         }
 
         if let Some(hosts) = report.convergence()
@@ -522,14 +522,14 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Phr
     let git_stale = phrase!("Git has been unreachable since {}.", since);
 
     [
-        (Event::Stopped, Some(is_stopped), report.sentence()),
+        (Event::Stopped, Some(is_stopped), stop_sentence(report)),
         (Event::Drift, drift, drifted),
         (
             Event::Contested,
             Some(!report.known.daemon.contested.is_empty()),
             contested,
         ),
-        (Event::Stalled, stalled, report.sentence()),
+        (Event::Stalled, stalled, leading_sentence(report)),
         (Event::GitStale, Some(is_git_stale), git_stale),
     ]
 }
@@ -567,6 +567,23 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     let target = report.target()?.to_string();
     let codes = report.codes().iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))
+}
+
+/// Returns the sentence about the condition that keeps the daemon from deploying.
+fn leading_sentence(report: &ClusterStatus) -> Phrase {
+    let message = report.leading().map(Condition::message);
+    message.unwrap_or_default().with_full_stop().capitalized()
+}
+
+/// Returns the sentence about a stop, with its cause.
+fn stop_sentence(report: &ClusterStatus) -> Phrase {
+    match report.find(Kind::Stopped) {
+        Some(Condition::Stopped(Some(note))) if !report.has(Kind::HostsBroken) => {
+            phrase!("ALL STOP, {}.", note.reported())
+        }
+        Some(_) => report.sentence(),
+        None => Phrase::default(),
+    }
 }
 
 /// Returns the refusal of a daemon that lacks a safeguard.

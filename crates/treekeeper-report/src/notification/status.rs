@@ -90,7 +90,8 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         .blockers()
         .first()
         .cloned()
-        .unwrap_or_else(|| report.sentence());
+        .or_else(|| report.leading().map(treekeeper_status::Condition::message))
+        .unwrap_or_default();
     let verdict = report.verdict().filter(|it| it.commit == commit);
     let (state, verdict) = verdict.map(|it| (it.state, it.sentence())).unzip();
 

@@ -51,6 +51,7 @@ fn stopped_by_host(hosts: Vec<Host>) -> StatusInputs {
         replaced: Some(format!("\"{NEW}\"")),
         hosts_data_version: None,
         is_failure: true,
+        added: None,
     };
     let state = ClusterState {
         commit: Revision::parse(NEW),

@@ -17,7 +17,7 @@ use treekeeper_sync::action::Action;
 
 use crate::hint::Invocation;
 use crate::output::table::table;
-use crate::status::{NextStep, Quotations, next_steps};
+use crate::status::{NextStep, condensed, next_steps};
 
 /// A cluster with its status.
 type MemberStatus<'a> = (&'a Member, ClusterStatus);
@@ -362,11 +362,11 @@ fn detail(status: &ClusterStatus) -> Phrase {
         }
         _ => condition.message(),
     };
-    let mut quotations = Quotations::default();
     let mut messages: Vec<Phrase> = shown
         .into_iter()
-        .filter_map(|condition| quotations.condense(&message(condition)))
+        .map(|condition| condensed(&message(condition)))
         .collect();
+    messages.extend(status.find(Kind::HostsGone).map(Condition::message));
     if status.daemon().is_notable() {
         messages.extend(status.find(Kind::NoDaemon).map(Condition::message));
     }

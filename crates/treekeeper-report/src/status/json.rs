@@ -361,7 +361,7 @@ impl HoldReport {
         let (kind, text) = match condition {
             Condition::Stopped(Some(note)) => ("stop", phrase!("ALL STOP by {}", note.by)),
             Condition::Stopped(None) => ("stop", "ALL STOP".into()),
-            Condition::HostsPaused => ("hosts", "the hosts".into()),
+            Condition::HostsPaused | Condition::PausedUnderStop => ("hosts", "the hosts".into()),
             Condition::Pinned(pin) => ("pin", pin.reported()),
             Condition::SyncsPaused(pause) => ("sync", pause.line()),
             Condition::HealingPaused(pause) => ("heal", pause.line()),

@@ -10,5 +10,5 @@ mod text;
 
 pub use json::{NextStep, StatusReport, looks_like, next_steps, status_reply};
 pub use monitoring::{MonitorReport, cluster_finding};
-pub use quotations::Quotations;
+pub use quotations::condensed;
 pub use text::{status_text, time_rows};

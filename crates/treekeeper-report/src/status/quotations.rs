@@ -1,68 +1,19 @@
-//! The errors of other programs on a screen: each appears once, in about two lines that keep its cause.
+//! The errors of other programs on a screen, each in about two lines that keep its cause.
 
 use treekeeper_model::{Phrase, SpanKind, abridged};
 
 /// The characters that fit in two lines of 80 columns, with a label and line breaks between words.
 const LINE_PAIR: usize = 140;
+
 /// The characters that an error keeps in any case, however long the rest of its row is.
 const KEPT_MIN: usize = 90;
-/// Records keep different parts of a long error, but all keep so many characters of its start.
-const SAME_START: usize = 100;
-/// A shorter error is too likely to occur in another one by chance.
-const RECOGNIZED_MIN: usize = 12;
 
-/// The errors that the rows of one screen have quoted so far.
-#[derive(Default)]
-pub struct Quotations {
-    shown: Vec<String>,
-}
-
-impl Quotations {
-    /// Returns the next row with its errors abridged, and without those that an earlier row has. Returns `None` if
-    /// the row begins with such an error.
-    pub fn condense(&mut self, row: &Phrase) -> Option<Phrase> {
-        let mut kept = Phrase::default();
-        for (text, kind) in row.pieces() {
-            if *kind == SpanKind::Reason {
-                kept = kept.words(&self.without_repeat(text));
-                continue;
-            }
-            if *kind != SpanKind::Quotation || text.len() < RECOGNIZED_MIN {
-                kept = kept.with(text, kind.clone());
-                continue;
-            }
-
-            // A headline capitalizes its first word.
-            let lower = text.to_ascii_lowercase();
-            if !self.shown.iter().any(|shown| is_same_error(shown, &lower)) {
-                self.shown.push(lower);
-                let room = LINE_PAIR.saturating_sub(row.len() - text.len()).max(KEPT_MIN);
-                kept = kept.with(&excerpt(text, room), SpanKind::Quotation);
-            } else if kept.is_empty() {
-                return None;
-            } else {
-                kept = kept.without_ending(&[':', ' ']);
-            }
-        }
-        Some(kept)
-    }
-
-    /// Returns a person's reason without an error that was shown.
-    fn without_repeat(&self, reason: &str) -> String {
-        let lower = reason.to_ascii_lowercase();
-        let place = |shown: &String| Some((lower.find(shown).filter(|start| *start > 0)?, shown.len()));
-        match self.shown.iter().find_map(place) {
-            Some((start, length)) => {
-                reason[..start].trim_end_matches([':', ' ']).to_owned() + &reason[start + length..]
-            }
-            None => reason.to_owned(),
-        }
-    }
-}
-
-fn is_same_error(one: &str, other: &str) -> bool {
-    let start = |error: &str| String::from_iter(error.chars().take(SAME_START));
-    one.contains(&start(other)) || other.contains(&start(one))
+/// Returns a row with its errors abridged.
+pub fn condensed(row: &Phrase) -> Phrase {
+    row.replacing(|text, kind| {
+        let room = LINE_PAIR.saturating_sub(row.len() - text.len()).max(KEPT_MIN);
+        (*kind == SpanKind::Quotation).then(|| Phrase::quotation(&excerpt(text, room)))
+    })
 }
 
 /// Returns an error in about `room` characters.

@@ -2,20 +2,18 @@
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Phrase, counted, listed, phrase};
+use treekeeper_model::{Phrase, SpanKind, counted, listed, phrase};
 use treekeeper_promotion::VerdictState;
-use treekeeper_status::{ClusterStatus, HealthReason, HoldRow, Kind, SyncReason};
+use treekeeper_status::{ClusterStatus, StatusRow, StatusRows, Topic};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
 use super::commit_rows::{branch_row, deployed_row};
-use super::quotations::Quotations;
+use super::condensed;
 use crate::age;
 use crate::cluster::reading::{Row, Rows, reading_rows};
 use crate::hint::Invocation;
 
-/// The most contested znodes that the text names.
-const CONTESTED_SHOWN_MAX: usize = 10;
 /// The most owed reindexes that the text names.
 const REINDEXES_SHOWN_MAX: usize = 5;
 /// The age from which a daemon's reading is stale.
@@ -31,97 +29,127 @@ pub fn status_text(
     rows: Rows,
     now: Timestamp,
 ) -> String {
+    let StatusRows {
+        headline,
+        rows: facts,
+    } = status.rows();
+    let is_in_headline = |fact: &StatusRow| {
+        let is_lift_shown = |lift: &Step| {
+            status
+                .decision()
+                .iter()
+                .any(|step| step.command() == lift.command())
+        };
+        fact.is_cause && headline.has_cause && fact.lift.as_ref().is_none_or(is_lift_shown)
+    };
+    let lines_of = |is_wanted: fn(Topic) -> bool| {
+        let wanted = facts.iter().filter(|fact| is_wanted(fact.topic));
+        let shown = wanted.filter(|fact| rows == Rows::All || !is_in_headline(fact));
+        Vec::from_iter(shown.flat_map(|fact| fact_lines(fact, status, reader, rows, now)))
+    };
+
+    // What has happened comes before the next steps.
     let mut lines = vec![("state", status.state().into_str().into())];
-    if let Some((_, cause)) = status.failure() {
-        let failed = status.failure_lines(subjects).into_iter();
-        lines.extend(failed.map(|line| ("failed", line.into())));
-        lines.push(("cause", cause));
-    }
-    lines.extend(reindex_lines(status, subjects, rows));
-    lines.extend(hold_lines(status, reader, rows));
     lines.extend(
         status
-            .daemon_note()
-            .map(|note| ("daemon", reader.complete(&note))),
+            .failure_lines(subjects)
+            .into_iter()
+            .map(|line| ("failed", line.into())),
     );
-
+    lines.extend(lines_of(|topic| topic == Topic::Failure));
+    lines.extend(reindex_lines(status, subjects, rows, now));
+    lines.extend(lines_of(|topic| matches!(topic, Topic::Hold | Topic::Daemon)));
     lines.extend(step_lines(status, subjects, reader, rows));
 
-    // No row repeats the headline or the incident.
-    let mut told = status.incident_messages();
-    told.push(status.headline());
-    let is_told = |message: &str| {
-        told.iter()
-            .any(|text| text.to_lowercase().contains(&message.to_lowercase()))
-    };
-    let mut sync = status.sync();
-    if sync.reason.is_none() && status.known.git_at().is_none() {
-        sync.message = "with the deployed commit; newer commits are unknown".into();
+    if rows == Rows::All {
+        lines.extend(part_lines(status));
     }
-    let health = status.health();
-    // The holds and the hosts have rows of their own.
-    let is_notable = [
-        !matches!(
-            sync.reason,
-            None | Some(SyncReason::Pinned | SyncReason::Drifted | SyncReason::Incomparable)
-        ) && !status.has(Kind::BlockedByStop),
-        !matches!(
-            health.reason,
-            None | Some(
-                HealthReason::Stopped
-                    | HealthReason::Paused
-                    | HealthReason::Converging
-                    | HealthReason::Reindex
-            )
-        ),
-    ];
-    let parts = [
-        ("sync", sync.status.into_str(), &sync.message),
-        ("health", health.status.into_str(), &health.message),
-    ];
-    for ((name, word, message), is_notable) in parts.into_iter().zip(is_notable) {
-        match (rows, is_told(message)) {
-            (Rows::All, true) => lines.push((name, word.into())),
-            (_, false) if rows == Rows::All || is_notable => {
-                lines.push((name, phrase!("{}: {}", word, message)))
-            }
-            _ => {}
-        }
-    }
-
+    lines.extend(lines_of(|topic| {
+        !matches!(topic, Topic::Failure | Topic::Hold | Topic::Daemon)
+    }));
     if let Some(reading) = status.reading() {
-        let state = reading.cluster().state.state();
-        let deployed = state.and_then(|state| deployed_row(state, subjects, rows, now));
+        let deployed = status
+            .known
+            .state()
+            .and_then(|state| deployed_row(state, subjects, rows, now));
         let branch = branch_row(status, subjects, rows, now);
-        let own = reading_rows(reading, deployed, branch, rows, now).into_iter();
-        let is_repeat = |(name, text): &Row| ["reload", "drift"].contains(name) && is_told(text);
-        lines.extend(own.filter(|row| rows == Rows::All || !is_repeat(row)));
+        let quoted_error = if rows == Rows::All {
+            None
+        } else {
+            status.quoted_host_error()
+        };
+        lines.extend(reading_rows(reading, deployed, branch, quoted_error, rows, now));
     }
-    for (name, text) in details(status, rows) {
-        // Indented lines can be equal for two conflicts.
-        let is_repeat = is_told(&text) || lines.iter().any(|(_, line)| line.contains(&*text));
-        if text.starts_with(' ') || !is_repeat {
-            lines.push((name, text));
-        }
-    }
+    let busy = status.known.daemon.busy.iter();
+    lines.extend(busy.map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))));
 
-    // A screen has each error of another program once, and abridged.
-    let mut quotations = Quotations::default();
-    let mut shown = |text: &Phrase| match rows {
-        Rows::Notable => quotations.condense(&text.printable()),
-        Rows::All => Some(text.printable()),
+    let shown = |text: &Phrase| match rows {
+        Rows::Notable => condensed(&text.printable()),
+        Rows::All => text.printable(),
     };
-    let mut text = format!("{}\n", shown(&status.headline()).unwrap_or_default());
-    text.extend(
-        lines
-            .iter()
-            .filter_map(|(name, line)| Some(row(name, &shown(line)?))),
-    );
+    let mut text = format!("{}\n", shown(&headline.sentence));
+    text.extend(lines.iter().map(|(name, line)| row(name, &shown(line))));
     text
 }
 
+/// Returns the line of a row, with the command that lifts a hold, and with `-v` its details.
+fn fact_lines(
+    fact: &StatusRow,
+    status: &ClusterStatus,
+    reader: &Invocation,
+    rows: Rows,
+    now: Timestamp,
+) -> Vec<Row> {
+    let mut text = if fact.topic == Topic::Aged {
+        with_ages(&fact.text, now)
+    } else {
+        fact.text.clone()
+    };
+    if let Some((lift, command)) = fact.lift.as_ref().and_then(|lift| Some((lift, lift.command()?))) {
+        let keeps_failure = fact.label == "stopped" && status.failed_tree().is_some();
+        text = text.words(if keeps_failure {
+            "; lifting it leaves the failed commit live: "
+        } else {
+            "; to lift it: "
+        });
+        text = text.command(command).needing(lift.role().into_str());
+    }
+
+    let mut lines = vec![(fact.label, reader.complete(&text))];
+    if rows == Rows::All {
+        lines.extend(fact.details.iter().map(|line| (fact.label, line.clone().into())));
+    }
+    lines
+}
+
+/// Returns the rows with the sync status and the health. Other rows have the reasons.
+fn part_lines(status: &ClusterStatus) -> [Row; 2] {
+    let mut sync = status.sync();
+    let is_unfetched = sync.reason.is_none() && status.known.git_at().is_none();
+    sync.message = if is_unfetched {
+        "with the deployed commit; newer commits are unknown"
+    } else {
+        ""
+    }
+    .into();
+
+    let mut health = status.health();
+    if health.reason.is_some() {
+        health.message = Phrase::default();
+    }
+    [("sync", sync.text()), ("health", health.text())]
+}
+
+/// Returns a text with its times as ages, such as `17m ago`.
+fn with_ages(text: &Phrase, now: Timestamp) -> Phrase {
+    text.replacing(|text, kind| {
+        let at: Timestamp = (*kind == SpanKind::Time).then(|| text.parse().ok())??;
+        Some(format!("{} ago", age(at.as_millisecond(), now)).into())
+    })
+}
+
 /// Returns a row for each owed reindex that is shown, and one that counts the others.
-fn reindex_lines(status: &ClusterStatus, subjects: &Subjects, rows: Rows) -> Vec<Row> {
+fn reindex_lines(status: &ClusterStatus, subjects: &Subjects, rows: Rows, now: Timestamp) -> Vec<Row> {
     let all = status.reindexes();
     let shown = match rows {
         Rows::Notable => all.len().min(REINDEXES_SHOWN_MAX),
@@ -130,7 +158,7 @@ fn reindex_lines(status: &ClusterStatus, subjects: &Subjects, rows: Rows) -> Vec
     let mut lines = Vec::from_iter(
         all[..shown]
             .iter()
-            .map(|it| ("reindex", subjects.added_to(&it.message))),
+            .map(|it| ("reindex", subjects.added_to(&with_ages(&it.message, now)))),
     );
     if shown < all.len() {
         let others = counted(all.len() - shown, "other collection");
@@ -156,44 +184,6 @@ fn step_lines(status: &ClusterStatus, subjects: &Subjects, reader: &Invocation, 
     lines
 }
 
-/// Returns a row for each hold with the command that lifts it, unless the headline and the steps have all of that.
-fn hold_lines(status: &ClusterStatus, reader: &Invocation, rows: Rows) -> Vec<Row> {
-    let holds = status.hold_rows();
-    if let ([only], Rows::Notable) = (&holds[..], rows) {
-        let origin: &str = if only.author.is_some() {
-            &only.origin
-        } else {
-            &only.scope
-        };
-        let is_in_headline = only.label == status.state().into_str() && status.headline().contains(origin);
-        if is_in_headline
-            && status
-                .decision()
-                .iter()
-                .any(|step| step.command() == only.command)
-        {
-            return Vec::new();
-        }
-    }
-
-    let line = |hold: &HoldRow| {
-        let mut text = hold.text();
-        if let Some(command) = &hold.command {
-            let lift = if hold.kind == Kind::Stopped && status.failed_tree().is_some() {
-                "; lifting it leaves the failed commit live: "
-            } else {
-                "; to lift it: "
-            };
-            text = text
-                .words(lift)
-                .command(command.clone())
-                .needing(hold.role.into_str());
-        }
-        (hold.label, reader.complete(&text))
-    };
-    holds.iter().map(line).collect()
-}
-
 /// Returns the rows that say when a daemon has made its observations; without `-v`, only for a stale reading.
 pub fn time_rows(status: &ClusterStatus, rows: Rows, now: Timestamp) -> String {
     let Some(at) = status.observed_at() else {
@@ -217,70 +207,6 @@ pub fn time_rows(status: &ClusterStatus, rows: Rows, now: Timestamp) -> String {
         .compared_at
         .map(|at| row("read at", &format!("{at}, drift")));
     row("read at", &format!("{at}{}", zxid.unwrap_or_default())) + &drift.unwrap_or_default()
-}
-
-/// Returns the names and the texts of the last rows.
-fn details(status: &ClusterStatus, shown: Rows) -> Vec<Row> {
-    let known = &status.known;
-    let verdict = status
-        .verdict()
-        .filter(|verdict| shown == Rows::All || verdict.state != VerdictState::Passed);
-    let mut rows = Vec::from_iter(verdict.map(|verdict| ("verdict", verdict.sentence())));
-    if known.is_behind() {
-        let reasons = match shown {
-            Rows::Notable => brief_blockers(status),
-            Rows::All => status.blockers(),
-        };
-        rows.extend(reasons.into_iter().map(|reason| ("blocked", reason)));
-    }
-    let sync = status.sync().message;
-    for held in known
-        .stage
-        .held_back
-        .iter()
-        .filter(|held| shown == Rows::All || !sync.ends_with(&*held.reason))
-    {
-        rows.push(("held", phrase!("{} is held back: {}", held.commit, held.reason)));
-    }
-    if !known.daemon.contested.is_empty() {
-        rows.push((
-            "contested",
-            listed(&known.daemon.contested, CONTESTED_SHOWN_MAX).into(),
-        ));
-    }
-    rows.extend(status.notes().into_iter().map(|note| ("note", note)));
-    rows.extend(status.problems().into_iter().map(|problem| ("problem", problem)));
-    rows.extend(
-        known
-            .daemon
-            .busy
-            .iter()
-            .map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))),
-    );
-    rows
-}
-
-/// Returns why the next commit is not deployed, without the details that `plan` has and the holds that have rows.
-fn brief_blockers(status: &ClusterStatus) -> Vec<Phrase> {
-    let Some(poll) = status.known.obstacle() else {
-        return Vec::new();
-    };
-    let mut reasons = Vec::new();
-    for blocker in &poll.blockers {
-        if !matches!(
-            blocker,
-            Blocker::Stopped { .. } | Blocker::Pinned { .. } | Blocker::NotConverged { .. }
-        ) {
-            reasons.push(blocker.phrase());
-        }
-        if let Blocker::Vetoed { output, .. } = blocker {
-            reasons.extend(output.last().map(|line| Phrase::quotation(line)));
-        }
-    }
-    if !poll.is_gated() {
-        reasons.extend(poll.errors.first().cloned());
-    }
-    reasons
 }
 
 fn row(name: &str, value: &str) -> String {

@@ -14,7 +14,7 @@ pub fn lifting(hold: &Condition) -> Option<Step> {
     let resume = Action::Resume(ResumeBody::default());
     let (text, action) = match hold {
         Condition::Stopped(_) => ("once the cause is resolved, lift the stop", resume),
-        Condition::HostsPaused => {
+        Condition::HostsPaused | Condition::PausedUnderStop => {
             let body = ResumeBody {
                 pause_only: true,
                 ..ResumeBody::default()

@@ -17,9 +17,8 @@ use recovery::{name_retried_clusters, still_unhealthy};
 use situation::{Situation, distinct, without_plan};
 use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_promotion::Wait;
-use treekeeper_sync::action::StepAction;
 use treekeeper_sync::action::StepKind::{self, Decide};
-use treekeeper_sync::action::{Deployer, Step, Subject};
+use treekeeper_sync::action::{Deployer, Step, StepAction, Subject};
 use treekeeper_sync::remedies::Command;
 use treekeeper_sync::remedies::safe_steps::{push_fix, safe_steps};
 
@@ -135,7 +134,10 @@ impl Situation<'_> {
         // The application runs the files from before a rollback or a restore until someone runs their steps.
         if self.has(Kind::NoDaemon)
             && self.failed.is_none()
-            && let Some(owed) = by_kind.iter().position(|(kind, _)| *kind == Kind::Reloading)
+            && !self.has(Kind::SearchFails)
+            && let Some(owed) = by_kind
+                .iter()
+                .position(|(kind, _)| matches!(kind, Kind::Reloading | Kind::ReloadDelayed))
         {
             by_kind[..=owed].rotate_right(1);
         }
@@ -267,6 +269,20 @@ impl Situation<'_> {
             Is::Undeployed | Is::VersionChanged | Is::Released(_) => {
                 vec![Step::inspect("preview the next sync", Subject::Plan)]
             }
+            // These are about the commit that the interrupted sync replaces, and would write it back.
+            Is::SearchFails { .. }
+            | Is::ReindexOwed(_)
+            | Is::ReloadDelayed(_)
+            | Is::Reloading(_)
+            | Is::Watching(_)
+            | Is::Overdue(_)
+                if self.has(Kind::Applying) =>
+            {
+                Vec::new()
+            }
+            Is::HostsGone => vec![
+                Step::new(Decide, "start the agents, or drain or remove their hosts").showing(Subject::Hosts),
+            ],
             Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
             Is::ReindexOwed(collections) => Vec::from_iter(self.for_reindex(collections)),
             Is::Watching(verdict) | Is::Overdue(verdict) if verdict.awaited_collections().is_some() => {
@@ -280,6 +296,7 @@ impl Situation<'_> {
             Is::Starting | Is::Observing => vec![wait("wait until the daemon has compared the tree")],
             Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
             Is::BetweenBatches
+            | Is::PausedUnderStop
             | Is::HostsAtFault
             | Is::FailedInStage(_)
             | Is::NoDaemon(_)

@@ -13,6 +13,7 @@ use super::daemon;
 use super::drift::OVERWRITES;
 use super::holds::{check_for_relapse, end_of};
 use super::situation::{Situation, without_plan};
+use crate::ReindexReport;
 use crate::attempt::Attempt;
 use crate::condition::{Condition, Kind, NextCommit};
 use crate::inputs::HeldBack;
@@ -177,7 +178,7 @@ impl Situation<'_> {
             Kind::ReloadDelayed | Kind::Watching if self.has(Kind::SearchFails) => return None,
             Kind::ReloadDelayed => (
                 "wait for a daemon or the next sync to retry the reload",
-                "retry the reload for",
+                "finish the reload for",
             ),
             Kind::Reloading => ("wait for the reload", "finish the reload for"),
             // The sync of the next commit replaces this one.
@@ -191,21 +192,41 @@ impl Situation<'_> {
     }
 
     /// Returns the step for the owed reindexes, unless Solr has yet to load the schema.
-    pub(super) fn for_reindex(&self, collections: &[String]) -> Option<Step> {
+    pub(super) fn for_reindex(&self, owed: &[ReindexReport]) -> Option<Step> {
         if self.has(Kind::Reloading) || self.has(Kind::ReloadDelayed) {
             return None;
         }
-        let names = listed(collections, NAMED_MAX);
-        let then = if self.has(Kind::NoDaemon) {
-            "; the next sync checks the result"
-        } else {
-            ""
-        };
-        let text = format!(
-            "reindex {} from your source data: {HOW_TO_REINDEX}{then}",
-            printable(&names)
-        );
-        Some(Step::new(Decide, text))
+        // A reindex empties the collection, which must not rest on an old count: it may be finished.
+        if self.has(Kind::NoDaemon) {
+            return Some(self.awaited(
+                "wait for the next count",
+                "count the old documents again with a sync of",
+            ));
+        }
+        let has_old_documents =
+            |it: &&ReindexReport| it.obstacle.is_none() && it.documents.is_some_and(|count| count.old > 0);
+        let names = Vec::from_iter(owed.iter().filter(has_old_documents).map(|it| &it.collection));
+        if !names.is_empty() {
+            let names = listed(&names, NAMED_MAX);
+            return Some(Step::new(
+                Decide,
+                format!(
+                    "reindex {} from your source data: {HOW_TO_REINDEX}",
+                    printable(&names)
+                ),
+            ));
+        }
+
+        if owed.iter().any(|it| it.obstacle.is_some()) {
+            return Some(Step::new(
+                Decide,
+                "remove the cause that keeps the daemon from checking the reindex",
+            ));
+        }
+        Some(Step::new(
+            StepKind::Wait,
+            "wait until the daemon has counted the old documents",
+        ))
     }
 
     /// Returns the steps for a commit whose check fails during its reindex.

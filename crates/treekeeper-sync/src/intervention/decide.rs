@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use treekeeper_model::cluster::{
-    CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
+    CarriedVersion, ClusterReading, ClusterState, HEALTH_CHECK, PauseNote, STATE_PATH, StateNode, StopNote,
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{
@@ -134,7 +134,7 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
         return Decision::End(ending);
     }
     if let Some(state) = &mut state {
-        let mut note = note(cluster, by, at, reason);
+        let mut note = note(cluster, by, at, reason, cause);
         note.is_failure |= cause == Cause::FailedDeploy;
         state.stop = Some(note);
     }
@@ -142,7 +142,7 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
 }
 
 /// Returns the record of a stop: a new one, or the existing one with this reason added.
-fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>) -> StopNote {
+fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>, cause: Cause) -> StopNote {
     // The data version that `/hosts` has after this change.
     let hosts_data_version = Some(match &cluster.hosts_node {
         Some(node) => node.data_version.0.wrapping_add(1),
@@ -158,6 +158,22 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>)
                 }
                 (new, old) => new.map(masked_reason).or(old.clone()),
             },
+            added: match reason {
+                Some(new)
+                    if note.is_automatic()
+                        && note.by != by
+                        && by != HEALTH_CHECK
+                        && cause == Cause::Operator =>
+                {
+                    let earlier = note
+                        .added
+                        .as_ref()
+                        .map(|old| format!("{old}; "))
+                        .unwrap_or_default();
+                    Some(masked_reason(&format!("{earlier}{by}: {new}")))
+                }
+                _ => note.added.clone(),
+            },
             hosts_data_version,
             ..note.clone()
         },
@@ -172,6 +188,7 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>)
             },
             hosts_data_version,
             is_failure: false,
+            added: None,
         },
     }
 }

@@ -41,6 +41,7 @@ impl Cluster {
         if let Some(state) = &mut self.state {
             state.stop = Some(StopNote {
                 is_failure: false,
+                added: None,
                 reason: Some(masked_reason("fire")),
                 by: by.to_owned(),
                 at: AT.to_owned(),

@@ -136,7 +136,10 @@ impl Replica {
     /// Returns the activities, with commits replaced by one word.
     fn said(&self, commits: &[&String]) -> String {
         let activities = self.handle.activity().activities;
-        let text: Vec<String> = activities.into_iter().map(|activity| activity.text).collect();
+        let text: Vec<String> = activities
+            .into_iter()
+            .map(|activity| activity.text.into())
+            .collect();
         let text = text.join("\n");
         let replaced = |text: String, commit: &&String| {
             text.replace(commit.as_str(), "COMMIT")

@@ -5,8 +5,8 @@
 use treekeeper_model::{Phrase, Revision, counted, phrase};
 use treekeeper_report::fleet::{ClusterReport, StageReport};
 use treekeeper_report::history::Commits;
-use treekeeper_report::status::Quotations;
-use treekeeper_status::{ClusterStatus, Condition, Kind, ReindexReport, State};
+use treekeeper_report::status::condensed;
+use treekeeper_status::{ClusterStatus, Condition, Kind, ReindexReport, State, Topic};
 use treekeeper_sync::action::Step;
 
 use super::commit::Commit;
@@ -142,7 +142,7 @@ impl Row {
             .commit
             .as_ref()
             .filter(|commit| Some(*commit) != own_commit);
-        let cause = cause_of(status).and_then(|cause| Quotations::default().condense(&cause));
+        let cause = cause_of(status).map(|cause| condensed(&cause));
         let stored_stop = status
             .find(Kind::StopDue)
             .map(Condition::message)
@@ -188,41 +188,26 @@ impl Row {
     }
 }
 
-/// Returns the one cause of a cluster's state: a failure that is live, its hold, or its most serious condition.
+/// Returns the one cause of a cluster's state, or else its first problem.
 fn cause_of(status: &ClusterStatus) -> Option<Phrase> {
-    let state = status.state();
-    if let Some(failed) = status.failed_tree() {
-        return Some(failed.reason());
-    }
-    if let Some(broken) = status.find(Kind::HostsBroken) {
-        return Some(broken.message());
-    }
-    if let Some(hold) = status
-        .hold_rows()
-        .iter()
-        .find(|hold| hold.label == state.into_str())
-    {
-        return Some(hold.sentence());
-    }
-    if let (State::Failed, Some((commit, cause))) = (state, status.failure()) {
-        return Some(phrase!("{} was rolled back: {}", commit, cause));
-    }
-    if state == State::Reindex {
-        return Some("a reindex is owed".into());
-    }
-    if state != State::Ok {
-        // A due comparison passes by itself, and explains the least.
-        let conditions = status
-            .conditions
-            .iter()
-            .filter(|condition| condition.state() == state);
-        let leading = conditions.min_by_key(|condition| condition.kind() == Kind::Observing);
-        return leading.or(status.find(Kind::NoDaemon)).map(Condition::message);
+    let rows = status.rows();
+    if status.state() == State::Ok {
+        // The headline of the page reports a failing fetch.
+        let mut problems = rows.rows.into_iter().filter(|row| row.topic != Topic::Git);
+        return problems
+            .find(|row| matches!(row.label, "problem" | "reload"))
+            .map(|row| row.text);
     }
 
-    // The headline of the page reports a failing fetch.
-    let others = status.amended(|known| known.git.failure = None).problems();
-    others.into_iter().next()
+    let subject = status.subject()?;
+    Some(match (rows.cause(), subject) {
+        (Some(row), Condition::RolledBack(verdict) | Condition::StillUnhealthy(verdict)) => {
+            phrase!("{} was rolled back: {}", verdict.commit, row.text)
+        }
+        (Some(row), _) if matches!(row.topic, Topic::Failure | Topic::Hold) => row.text.clone(),
+        (_, Condition::ReindexOwed(_)) => "a reindex is owed".into(),
+        _ => subject.message(),
+    })
 }
 
 impl Urgency {

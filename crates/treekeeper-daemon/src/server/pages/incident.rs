@@ -22,8 +22,6 @@ const DIFFERENCES_MAX: usize = 3;
 pub(super) struct Incident {
     /// Oldest first.
     pub(super) suspects: Vec<Suspect>,
-    /// Such as the output of the health check.
-    pub(super) cause: Phrase,
 }
 
 /// A commit behind a failure, or a range of commits that cannot be told apart.
@@ -48,7 +46,7 @@ impl Incident {
         status: &ClusterStatus,
         known: &Commits,
     ) -> Option<Incident> {
-        let (failed, cause) = status.failure()?;
+        let (failed, _) = status.failure()?;
         let last_good = match status.failed_tree() {
             Some(live) => live.last_good.as_ref(),
             None => status.failed_range().map(|(since, _)| since),
@@ -71,7 +69,7 @@ impl Incident {
         if let Some(plan) = plan {
             add_differences(&mut suspects, plan);
         }
-        Some(Incident { suspects, cause })
+        Some(Incident { suspects })
     }
 }
 

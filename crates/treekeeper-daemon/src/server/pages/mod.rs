@@ -170,7 +170,7 @@ impl Frame {
             },
             address: context.target.clone(),
             is_stale: is_of_one && report.has(Kind::Unreachable),
-            git_failure: report.fetch_failures().into_iter().flatten().next(),
+            git_failure: report.fetch_failure(),
             generation: caller.generation,
         }
     }
@@ -271,7 +271,7 @@ fn tags(status: &ClusterStatus) -> [Tag; 2] {
     let health = status.health();
     let of_sync = match sync.status {
         // The branch may have moved.
-        SyncState::Synced if status.fetch_failures().iter().any(Option::is_some) => WAIT,
+        SyncState::Synced if status.fetch_failure().is_some() => WAIT,
         SyncState::Synced => GOOD,
         SyncState::OutOfSync => WAIT,
         SyncState::Unknown => PLAIN,

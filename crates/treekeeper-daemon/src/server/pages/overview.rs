@@ -12,12 +12,10 @@ use treekeeper_model::{Phrase, phrase, utc};
 use treekeeper_promotion::FailedChange;
 use treekeeper_report::history::Commits;
 use treekeeper_report::hosts::RolloutReport;
-use treekeeper_report::status::Quotations;
+use treekeeper_report::status::condensed;
 use treekeeper_status::hosts::HostState;
 use treekeeper_status::reading::HostReport;
-use treekeeper_status::{
-    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, HoldRow, Kind, ReindexReport,
-};
+use treekeeper_status::{Busy, ClusterStatus, Kind, ReindexReport, StatusRows, Topic};
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -36,7 +34,7 @@ use crate::supervisor::Snapshot;
 
 /// The maximum number of hosts on the page; hosts that need attention come first.
 const HOSTS_MAX: usize = 10;
-/// Reasons and contested znodes on the page.
+/// The most reasons on the page why syncs are blocked.
 const LINES_MAX: usize = 10;
 
 /// The page at `/`.
@@ -45,7 +43,9 @@ const LINES_MAX: usize = 10;
 struct Overview {
     frame: Frame,
     headline: String,
-    /// The cause, the holds and the other facts, each with its label.
+    /// The cause of the headline, with its label.
+    cause: Option<(&'static str, Phrase)>,
+    /// The holds and the other facts, each with its label.
     facts: Vec<(&'static str, Phrase)>,
     /// The deployed commit, and the newest one if it differs, each with its label.
     commits: Vec<(&'static str, Commit)>,
@@ -77,32 +77,6 @@ struct Overview {
     converged: usize,
     missing: usize,
     timeline: Timeline,
-}
-
-/// A row of the summary.
-enum Fact {
-    Sentence(&'static str, Phrase),
-    Hold(HoldRow),
-}
-
-impl Fact {
-    fn text(&self) -> Phrase {
-        match self {
-            Fact::Sentence(_, text) => text.clone(),
-            Fact::Hold(hold) => hold.text(),
-        }
-    }
-
-    /// Returns the label and the content. The reason of a hold loses an error that the page has already quoted.
-    fn shown(self, quotations: &mut Quotations) -> (&'static str, Phrase) {
-        match self {
-            Fact::Sentence(label, text) => (label, text),
-            Fact::Hold(hold) => (
-                hold.label,
-                quotations.condense(&hold.sentence()).unwrap_or_default(),
-            ),
-        }
-    }
 }
 
 struct HostView {
@@ -187,73 +161,6 @@ fn commits(report: &ClusterStatus, known: &Commits) -> Vec<(&'static str, Commit
         .collect()
 }
 
-/// Returns the cause, the holds, and whatever else needs attention; none repeats an earlier one.
-fn facts(snapshot: &Snapshot, cause: Option<Phrase>) -> Vec<Fact> {
-    let report = &snapshot.report;
-    let mut others = Vec::from_iter(
-        snapshot
-            .outage
-            .clone()
-            .map(|why| ("unavailable", Phrase::from(why))),
-    );
-    others.extend(report.problems().into_iter().map(|problem| ("warning", problem)));
-    for condition in &report.conditions {
-        match condition {
-            Condition::UnreadRecord(_)
-            | Condition::Broken
-            | Condition::HostsBroken(_)
-            | Condition::StopDue
-            | Condition::Unguarded(_)
-            | Condition::OtherFiles(_) => others.push(("warning", condition.message())),
-            Condition::Applying { .. } if report.state() != condition.state() => {
-                others.push(("warning", condition.message()))
-            }
-            Condition::Watching(_) | Condition::Overdue(_) | Condition::Reloading(_) => {
-                others.push(("verdict", condition.message()))
-            }
-            Condition::Drifted(_) => others.push(("drift", report.drift().reported())),
-            Condition::HeldBack(held) => others.push(("held back", held.reason.clone())),
-            Condition::Standby => others.push((
-                "standby",
-                phrase!(
-                    "the leader is {}",
-                    report.known.daemon.leader.as_deref().unwrap_or("another replica")
-                ),
-            )),
-            _ => {}
-        }
-    }
-    if report.known.daemon.is_heal_withheld && report.has(Kind::Drifted) {
-        others.push(("note", HEAL_WITHHELD.into()));
-    }
-    if !report.known.daemon.contested.is_empty() {
-        others.push((
-            "contested",
-            phrase!(
-                "{} drifted again after every heal",
-                treekeeper_model::listed(&report.known.daemon.contested, LINES_MAX)
-            ),
-        ));
-    }
-    others.extend(report.notes().into_iter().map(|note| ("note", note)));
-
-    let mut facts = Vec::from_iter(cause.map(|cause| Fact::Sentence("cause", cause)));
-    facts.extend(report.hold_rows().into_iter().map(Fact::Hold));
-    let incident = report.incident_messages();
-    let failure = report.failure().map(|(_, cause)| cause);
-    for (label, text) in others {
-        let mut told = facts
-            .iter()
-            .map(Fact::text)
-            .chain(incident.clone())
-            .chain(failure.clone());
-        if !told.any(|told| told.contains(&*text) || (!told.is_empty() && text.contains(&*told))) {
-            facts.push(Fact::Sentence(label, text));
-        }
-    }
-    facts
-}
-
 /// Returns the parts of the overview that need only the snapshot.
 fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
     let report = &snapshot.report;
@@ -280,30 +187,41 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
     let total = report.convergence().map_or(0, |hosts| hosts.total);
-    let Briefing { headline, cause } = report.briefing();
-
-    // The cause quotes an error in full, so the holds and the hosts leave it out.
-    let mut quotations = Quotations::default();
-    for quoting in report.failure().map(|(_, cause)| cause).iter().chain(&cause) {
-        quotations.condense(quoting);
-    }
-    let facts = facts(snapshot, cause);
-    let (mut reasons, conflict_lines) = blockers(report);
-    reasons.retain(|reason| !facts.iter().any(|fact| fact.text().contains(&**reason)));
-
-    let facts = facts
-        .into_iter()
-        .map(|fact| fact.shown(&mut quotations))
-        .collect();
     let mut hosts: Vec<HostView> = hosts.take(HOSTS_MAX).collect();
     for host in &mut hosts {
-        host.error = quotations.condense(&host.error).unwrap_or_default();
+        let is_quoted = report.quoted_host_error() == Some(&host.error);
+        host.error = if is_quoted {
+            Phrase::default()
+        } else {
+            condensed(&host.error)
+        };
+    }
+
+    // The blockers have a section of their own, apart from the one that is the cause.
+    let StatusRows { headline, rows } = report.rows();
+    let mut cause = None;
+    let mut facts = Vec::new();
+    let mut reasons = Vec::new();
+    let mut conflict_lines = Vec::new();
+    for row in rows {
+        match row.topic {
+            Topic::Hold if row.is_cause => cause = Some((row.label, row.text)),
+            _ if row.is_cause => cause = Some(("cause", row.text)),
+            Topic::NextCommit if row.label == "blocked" => reasons.push(row.text),
+            _ => facts.push((row.label, row.text)),
+        }
+        if row.code == Some(Code::CONFLICT) {
+            conflict_lines = row.details;
+        } else {
+            reasons.extend(row.details.into_iter().map(Phrase::from));
+        }
     }
 
     Overview {
+        cause,
         facts,
         frame,
-        headline,
+        headline: headline.title,
         commits: Vec::new(),
         read_at: report.observed_at().map(utc).unwrap_or_default(),
 
@@ -338,36 +256,6 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
 fn converged(report: &ClusterStatus) -> usize {
     let has_it = |host: &&HostReport| host.state == HostState::Converged;
     report.hosts().iter().filter(has_it).count()
-}
-
-/// Returns why the next commit is not deployed, and the lines that show both sides of its conflicts.
-fn blockers(report: &ClusterStatus) -> (Vec<Phrase>, Vec<String>) {
-    let Some(poll) = report.known.obstacle() else {
-        return Default::default();
-    };
-    if !poll.is_gated() {
-        return (poll.reasons(), Vec::new());
-    }
-
-    let mut texts = Vec::new();
-    let mut sides = Vec::new();
-    for reason in treekeeper_status::outcome::blockers::reasons(&poll.blockers) {
-        // The page has already shown these.
-        if [Code::STOPPED, Code::PINNED, Code::NOT_CONVERGED].contains(&reason.code)
-            || (reason.code == Code::FAILED_COMMIT
-                && report.rolled_back().is_some()
-                && !report.holds_successor())
-        {
-            continue;
-        }
-        texts.push(reason.text);
-        if reason.code == Code::CONFLICT {
-            sides = reason.details;
-        } else {
-            texts.extend(reason.details.into_iter().map(Phrase::from));
-        }
-    }
-    (texts, sides)
 }
 
 /// Returns the forms that hold back the daemon's own work, if it may have any.
@@ -430,13 +318,11 @@ mod tests {
 
     #[test]
     fn blocked_commit_has_a_short_headline_and_a_cause() {
-        let briefing = Snapshot::blocked(vec!["failed".to_owned()], |_| {})
-            .report
-            .briefing();
-        assert_eq!(briefing.headline, "The next commit is blocked.");
+        let rows = Snapshot::blocked(vec!["failed".to_owned()], |_| {}).report.rows();
+        assert_eq!(rows.headline.title, "The next commit is blocked.");
         assert_eq!(
-            briefing.cause.unwrap(),
-            "the [[before_sync]] command check failed"
+            rows.cause().unwrap().text,
+            "the [[before_sync]] command check failed: failed"
         );
     }
 

@@ -4,7 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
-use crate::{ClusterVersion, Fragment, Phrase, Reason, Revision, SpanKind, abridged, phrase};
+use crate::{
+    ClusterVersion, Fragment, Phrase, Reason, Revision, SpanKind, Value, abridged, json_value, phrase,
+};
 
 /// The author of the stops and rollbacks that follow a failed deployment.
 pub const HEALTH_CHECK: &str = "the health check";
@@ -30,6 +32,9 @@ pub struct StopNote {
     /// Whether the host `by` raised the stop because the replaced version failed there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure: bool,
+    /// The part of the reason that operators have added to an automatic stop.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added: Option<Reason>,
 }
 
 /// Returns who has set a hold, when and why, as the end of a sentence; safe to print.
@@ -47,6 +52,22 @@ impl StopNote {
     /// Returns whether the failure of a commit has raised the stop.
     pub fn is_automatic(&self) -> bool {
         self.is_failure || self.by == HEALTH_CHECK
+    }
+
+    /// Removes the failure that has raised the stop from its reason.
+    pub fn remove_cause(&mut self) {
+        if self.is_automatic() {
+            self.reason = self.added.clone();
+        }
+    }
+
+    /// Returns whether host deploys were paused when the stop was raised.
+    pub fn has_replaced_a_pause(&self) -> bool {
+        let replaced = self
+            .replaced
+            .as_ref()
+            .and_then(|json| json_value(json.as_bytes()));
+        replaced == Some(Value::Bool(false))
     }
 
     /// Returns the reason, which quotes an error unless a person has written it.
@@ -134,6 +155,7 @@ mod tests {
     fn note(hosts_data_version: Option<i32>) -> StopNote {
         StopNote {
             is_failure: false,
+            added: None,
             reason: None,
             by: "jim".to_owned(),
             at: "1970-01-01T00:00:00Z".to_owned(),

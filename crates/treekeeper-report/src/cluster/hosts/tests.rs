@@ -149,6 +149,7 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
             &status,
             None,
             None,
+            None,
             crate::reading::Rows::All,
             NOW.parse().unwrap(),
         )

@@ -66,7 +66,7 @@ fn long_host_list_is_summarized_and_names_lagging_hosts() {
         Timestamp::UNIX_EPOCH,
     );
     assert_eq!(
-        host_lines(&report),
+        host_lines(&report, None),
         [
             ("host", "web-7  v0  behind".into()),
             (

@@ -222,3 +222,49 @@ fn reconciler_invariants_hold_for_random_event_sequences() {
         Trial::new(seed).run();
     }
 }
+
+#[test]
+fn due_poll_and_queued_action_wait_for_at_most_one_comparison() {
+    for seed in 0..200 {
+        let mut jitter = Jitter(seed);
+        let poll = *pick(&mut jitter, &[1, 2, 60]);
+        let schedule = Schedule {
+            poll: Duration::from_secs(poll),
+            ..Schedule::default()
+        };
+        let mut now = Moment::ZERO;
+        let mut daemon = Reconciler::new(schedule, seed, now);
+        daemon.handle_event(Event::Elected(Role::Leader), now);
+
+        let mut due_at = now;
+        let mut is_action_queued = false;
+        let mut overtaking = 0;
+        for _ in 0..STEPS {
+            // An application writes during every task and every wait.
+            daemon.handle_event(Event::CompareBy(now), now);
+            let work = match daemon.next(now) {
+                ReconcilerStep::Begin(work) => work,
+                ReconcilerStep::Wait { until } => {
+                    now = until;
+                    continue;
+                }
+            };
+
+            assert_eq!(is_action_queued, work == Work::RunAction, "seed {seed}");
+            overtaking = if work == Work::Compare && now >= due_at {
+                overtaking + 1
+            } else {
+                0
+            };
+            assert!(overtaking <= 1, "seed {seed}: the poll starves");
+
+            now += Duration::from_secs(5).mul_f64(jitter.fraction());
+            daemon.ended(work, Ending::Succeeded, now);
+            if work.is_poll() {
+                due_at = now + schedule.poll.mul_f64(1.1);
+            }
+            is_action_queued = jitter.fraction() < 0.02;
+            daemon.handle_event(Event::ActionsQueued(is_action_queued.into()), now);
+        }
+    }
+}

@@ -151,6 +151,8 @@ pub struct Reconciler {
     poll: DueTime,
     comparison: DueTime,
     verified: Verified,
+    /// Whether a comparison has begun since the last poll did.
+    has_compared: bool,
     /// When to check the znodes that other clients have written, if there are any.
     change_check_at: Option<Moment>,
     /// When the last check of changed znodes began or ended.
@@ -182,6 +184,7 @@ impl Reconciler {
             poll: DueTime::new(now),
             comparison: DueTime::new(now),
             verified: Verified::No,
+            has_compared: false,
             change_check_at: None,
             last_change_check: now,
             hooks: WebhookCoalescer::default(),
@@ -370,8 +373,12 @@ impl Reconciler {
         self.rate_limiter.take(now, self.schedule.pace);
         // Any later event causes one more poll or comparison.
         match work {
-            Work::Deploy | Work::Plan => self.poll.begin(),
+            Work::Deploy | Work::Plan => {
+                self.poll.begin();
+                self.has_compared = false;
+            }
             Work::Compare | Work::Heal => {
+                self.has_compared = true;
                 self.comparison.begin();
                 if self.verified == Verified::No {
                     self.verified = Verified::Comparing;
@@ -426,7 +433,7 @@ impl Reconciler {
     }
 
     /// Returns the next task and its due time. A due poll precedes a due comparison, because the tree is compared with
-    /// the commit that the poll deploys. Webhooks can delay a comparison by at most one poll interval.
+    /// the commit that the poll deploys. A comparison that has waited for a poll interval goes first, but only once.
     fn next_work(&self, role: Role, now: Moment) -> (Work, Moment) {
         let poll_at = match (role, self.hooks.due()) {
             (Role::Leader, _) if self.queued_actions > 0 => return (Work::RunAction, now),
@@ -437,7 +444,7 @@ impl Reconciler {
         let is_poll_first = match self.schedule.drift {
             Drift::Off => true,
             Drift::Report | Drift::Heal if poll_at <= now => {
-                now < compare_at.saturating_add(self.schedule.poll)
+                self.has_compared || now < compare_at.saturating_add(self.schedule.poll)
             }
             Drift::Report | Drift::Heal => poll_at <= compare_at,
         };

@@ -1,6 +1,6 @@
 //! The data types that all other crates share: paths, values, trees, ACLs, stored records, errors and their codes.
 //!
-//! This crate is pure, and knows no other crate of treekeeper. It names no command or flag.
+//! This crate is pure, and knows no other crate of treekeeper but that of its derive macro. It names no command or flag.
 //!
 //! Start with [`Tree`], which holds both the [`DesiredTree`] of a commit and the [`LiveTree`] in ZooKeeper. Then read
 //! [`cluster::ClusterReading`] for `/hosts` and the state, [`Observed`] for records that cannot be read, and [`Problem`]
@@ -45,6 +45,7 @@ pub use strings::spelling::{
     from_hex, hex, listed, shell_word, thousands, utc, whole_seconds,
 };
 pub use strings::text::Text;
+pub use strings::withhold::{WITHHELD, Withhold};
 pub use strings::{file_path, subjects, text_file};
 pub use values::codec::json;
 pub use values::codec::verbatim::{

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::Withhold;
 
 /// The most runs that a verdict keeps, and the most verdicts that keep any: the ledger is rewritten after every check.
 const RUNS_MAX: usize = 8;
@@ -12,7 +13,7 @@ pub(super) const CHECKED_VERDICTS_MAX: usize = 10;
 const FAILURE_MAX: usize = 100;
 
 /// Consecutive health checks that all passed, or all failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct CheckRun {
     pub first: Timestamp,
     pub last: Timestamp,

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision, phrase};
+use treekeeper_model::{ClusterVersion, Observed, Phrase, Revision, Withhold, phrase};
 use treekeeper_sync::gate::{self, Blame, HostConvergence, Recurrence, UndoneChange};
 
 use super::branch::{Branch, Divergence};
@@ -16,14 +16,17 @@ use super::calendar::Calendar;
 use super::ledger::{Ledger, Verdict, VerdictState};
 
 /// The known state of a fleet: its stages, its clusters and the branch.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Withhold)]
 pub struct Facts {
     /// In the order of promotion; without any, every cluster follows its branch.
+    #[public]
     pub stages: Arc<[Stage]>,
     /// Sorted by name.
     pub members: Vec<Member>,
+    #[public]
     pub branch: Arc<Branch>,
     /// The comparisons with the branch of the commits that clusters have and that a force push has removed.
+    #[public]
     pub divergences: Arc<BTreeMap<Revision, Divergence>>,
 }
 
@@ -45,8 +48,9 @@ pub struct Stage {
 }
 
 /// One cluster of a fleet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Withhold)]
 pub struct Member {
+    #[public]
     pub name: String,
     /// Whether the configuration has a section of this name, which `--cluster` selects.
     pub has_section: bool,
@@ -55,12 +59,16 @@ pub struct Member {
     /// The cluster's state as last read; empty if it was never read.
     pub health: ClusterHealth,
     /// Why that state may be outdated or incomplete.
+    #[public]
     pub unavailable: Option<Unavailable>,
     /// The stops that the cluster stores; `None` if no server of it has answered yet.
+    #[public]
     pub stops: Option<Observed<Arc<[FleetStop]>>>,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
+    #[public]
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
     /// How much of the cluster's failed changes some commits would bring back.
+    #[public]
     pub recurrences: Arc<BTreeMap<Comparison, Option<Recurrence>>>,
     /// When a daemon first read the cluster's current verdict, by its own clock. No verdict has begun later.
     pub verdict_seen_at: Option<Timestamp>,
@@ -87,7 +95,7 @@ pub enum Unavailable {
 }
 
 /// The state of one cluster, as far as it affects promotion.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Withhold)]
 pub struct ClusterHealth {
     pub ledger: Arc<Ledger>,
     /// The commit of an incomplete sync.
@@ -101,11 +109,12 @@ pub struct ClusterHealth {
     /// Whether the hosts that failed on the commit which was rolled back have failed on the rollback's target too.
     pub have_hosts_failed_again: bool,
     /// The collections whose reindex is owed. No gate depends on them.
+    #[public]
     pub reindexes: Vec<String>,
 }
 
 /// A reason why a cluster cannot deploy another commit, the most serious first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Withhold)]
 pub enum ClusterBlocker {
     Stopped,
     Blocked,

@@ -5,16 +5,13 @@
 //! users stay as they are.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::remedy::LiftBlocker;
 use treekeeper_model::{Phrase, Place, SpanKind};
 use treekeeper_sync::gate::Blocker;
 
 use super::facts::{Facts, Member};
-use super::records::Rejection;
-use super::wait::{ANOTHER_STAGE, Wait};
+use super::wait::ANOTHER_STAGE;
 
 const ANOTHER_CLUSTER: &str = "another cluster";
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, HostsWrite};
-use treekeeper_model::{Revision, ZnodePath, printable};
+use treekeeper_model::{Revision, Withhold, ZnodePath, printable};
 
 use super::checks::CheckRun;
 use super::records::{Rejection, Turn, short_digest};
@@ -26,7 +26,7 @@ const ADMITTED_MAX: usize = 4;
 const ORPHANS_MAX: usize = 20;
 
 /// The verdicts and approvals of one cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 #[serde(default)]
 pub struct Ledger {
     /// The commit that the cluster had when it was last read.
@@ -35,12 +35,15 @@ pub struct Ledger {
     pub baseline: Option<Revision>,
     /// One verdict for each commit, oldest first.
     pub verdicts: Vec<Verdict>,
+    #[public]
     pub approvals: Vec<Approval>,
     /// The rejections that are not this cluster's verdicts: for invalid files, for reverts, and from the rest of its
     /// stage.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub rejections: Vec<Rejection>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub stage: Option<StageRecord>,
     /// The last commits that the stage's gates have admitted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,12 +53,15 @@ pub struct Ledger {
     pub retried: Vec<Revision>,
     /// The last verdicts that a retry has lifted, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub lifted: Vec<LiftedVerdict>,
     /// The claims on turns of `max_parallel` that the cluster stores as a witness.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub turns: Vec<Turn>,
     /// The rollback that was started last, if its target has no verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub rollback: Option<StartedRollback>,
     /// Whether the operation that was started last is a rollback of the whole stage.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -89,9 +95,10 @@ pub struct StageRecord {
 }
 
 /// The result of watching one commit in one cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct Verdict {
     pub commit: Revision,
+    #[public]
     pub state: VerdictState,
     /// When the watch began.
     pub since: Timestamp,
@@ -109,6 +116,7 @@ pub struct Verdict {
     pub reason: Option<String>,
     /// The commits behind the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub change: Option<Box<FailedChange>>,
     /// The commit that the cluster returned to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -122,6 +130,7 @@ pub struct Verdict {
     /// Why the healthy time does not count: the znodes that no longer hold the commit's data, or why they or the
     /// hosts cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub differs: Option<String>,
     /// Whether the stage's timeout has expired without a verdict.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -131,12 +140,14 @@ pub struct Verdict {
     pub outside_stages: bool,
     /// The commit's top-level znodes that the rollback did not remove.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub left: Vec<String>,
     /// Why the check also fails after the rollback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub still_unhealthy: Option<String>,
     /// The other cluster of the stage whose failure has also failed the commit here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub failed_in: Option<String>,
     /// The last health checks, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -152,6 +163,7 @@ pub struct Verdict {
     /// Internal bookkeeping, which may change in any release.
     #[serde(default)]
     #[schemars(with = "serde_json::Value")]
+    #[public]
     pub(super) watch: Progress,
 }
 

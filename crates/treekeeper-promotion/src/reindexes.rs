@@ -1,6 +1,6 @@
 //! What an approver learns about the reindexes of the earlier stages. They hold no commit back.
 
-use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, listed, phrase, printable};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, phrase};
 
 use super::facts::{Facts, Member};
 

@@ -1,7 +1,7 @@
 //! The commits that a stage has rejected, and the copies of them that survive the outage of their cluster.
 
 use jiff::Timestamp;
-use treekeeper_model::{NAMED_MAX, Phrase, Revision, listed, phrase, printable};
+use treekeeper_model::{Phrase, Revision, phrase};
 
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};

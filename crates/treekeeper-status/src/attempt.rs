@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{AllowKind, Phrase, Revision};
+use treekeeper_model::{AllowKind, Phrase, Revision, Withhold};
 use treekeeper_plan::{Origin, OrphanReason};
 use treekeeper_sync::gate::{Asked, Blocker};
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
@@ -13,30 +13,39 @@ use crate::outcome::{OutcomeWord, reasons};
 use crate::reading::ReadingWithDrift;
 
 /// A sync or a rollback that was tried or planned.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct Attempt {
+    #[public]
     pub command: Command,
+    #[public]
     pub outcome: OutcomeWord,
     pub commit: Option<Revision>,
     /// The deployed commit, if it has the same tree and stays.
     pub stays_at: Option<Revision>,
+    #[public]
     pub branch: Option<String>,
     /// See [`CommitOrigin::unfollowed`](treekeeper_sync::operation::CommitOrigin::unfollowed).
+    #[public]
     pub unfollowed: Option<String>,
     /// See [`CommitOrigin::is_of_other_branch`](treekeeper_sync::operation::CommitOrigin::is_of_other_branch).
     pub is_of_other_branch: bool,
     /// The command with the operator's own options.
+    #[public]
     pub requested: Option<SyncCommand>,
     /// All blockers if `plan` is known, and otherwise the first ones.
     pub blockers: Vec<Blocker>,
     /// See [`Gates::asked`](treekeeper_sync::operation::Gates::asked).
+    #[public]
     pub asked: Arc<Asked>,
+    #[public]
     pub plan: Option<PlanFacts>,
     /// The cluster's commit when it began, unless it could not read the cluster.
     pub found: Option<Option<Revision>>,
     /// Why it has failed, unless a gate has refused it.
+    #[public]
     pub errors: Vec<Phrase>,
     /// The codes of the blockers or the errors.
+    #[public]
     pub codes: Vec<Code>,
     /// Whether only another commit can fix the error.
     pub needs_another_commit: bool,

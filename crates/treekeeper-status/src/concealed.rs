@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_promotion::HiddenNames;
 
-use super::{Attempt, ClusterStatus};
+use super::ClusterStatus;
 
 impl ClusterStatus {
     /// Returns the status without the hidden names.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::{GitFailure, Phrase, Revision};
+use treekeeper_model::{GitFailure, Phrase, Revision, Withhold};
 use treekeeper_promotion::{
     ClusterDecision, Comparison, FailedChange, RetryScope, StageEvents, SyncTarget, Wait,
 };
@@ -20,17 +20,22 @@ use crate::reading::ReadingWithDrift;
 /// The observations of a cluster, by their source. Each part has one writer, and says when it was observed.
 ///
 /// All times are in whole seconds, because reports compare and print them unchanged.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Withhold)]
 pub struct StatusInputs {
+    #[public]
     pub source: Source,
     /// The cluster, and when it was read.
     pub cluster: Option<(ReadingWithDrift, Timestamp)>,
     /// The place of that reading among the readings of a daemon.
+    #[public]
     pub read_order: ReadOrder,
     /// Why the cluster can't be read now.
+    #[public]
     pub outage: Option<String>,
     pub git: GitFacts,
+    #[public]
     pub tree: TreeFacts,
+    #[public]
     pub stage: StageFacts,
     pub recovery: RecoveryFacts,
     pub daemon: DaemonFacts,
@@ -50,21 +55,25 @@ pub enum Source {
 }
 
 /// The results of fetches and polls.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Withhold)]
 pub struct GitFacts {
     /// The outcome of the last poll of the newest commit; see [`StatusInputs::poll`].
     pub poll: Option<Arc<Attempt>>,
     /// The newest commit, as git last reported it.
+    #[public]
     pub newest: Option<Newest>,
     /// The branch of that commit, if it is configured or a poll has named it.
+    #[public]
     pub branch: Option<String>,
     /// The note about commits on a checked-out branch that the cluster does not follow.
+    #[public]
     pub unfollowed: Option<String>,
     /// When git last responded, if polls use the result of a shared fetch.
     pub fetched_at: Option<Timestamp>,
     /// How many commits the deployed commit is behind the newest.
     pub behind: Option<usize>,
     /// Since when git has been unreachable, and why.
+    #[public]
     pub failure: Option<GitFailure>,
     /// Whether the reader has asked for a fetch, which has not succeeded.
     pub is_missed: bool,
@@ -101,34 +110,41 @@ pub struct StageFacts {
 }
 
 /// The plans and comparisons about a failure. Each names the commits or the reading that it was made for.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Withhold)]
 pub struct RecoveryFacts {
     /// The plan of the rollback from a failed commit that is live.
     pub rollback: Option<RollbackPlan>,
     /// The commits behind a failure that has no stored verdict.
+    #[public]
     pub change: Option<FailedChange>,
     /// The comparison of the next commit with a change that was rolled back, and its result if both could be read.
+    #[public]
     pub relapse: Option<(Comparison, Option<Recurrence>)>,
 }
 
 /// The present state of the daemon itself; a command has none.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Withhold)]
 pub struct DaemonFacts {
     /// The long-running task that the daemon is busy with.
+    #[public]
     pub busy: Option<Busy>,
     /// Whether the running task has written a commit, and has not finished its reloads and commands.
     pub is_deploying: bool,
     /// Whether nothing has succeeded for so long that an operator should be told.
     pub is_stalled: bool,
     /// Why the configuration may neither sync nor heal the cluster; safe to print.
+    #[public]
     pub unguarded: Option<String>,
     /// Whether another replica leads.
     pub is_standby: bool,
     /// The leader; safe to print.
+    #[public]
     pub leader: Option<String>,
     /// Since when git has been unreachable for the leader, and why, if this replica is a standby.
+    #[public]
     pub leader_git_failure: Option<(String, String)>,
     /// Znodes that drift again after every heal.
+    #[public]
     pub contested: Vec<String>,
     /// Why the last heal was refused or failed.
     pub heal_failure: Option<String>,
@@ -146,7 +162,7 @@ pub struct ReadOrder {
 }
 
 /// The plan of a rollback, and the reading that it was made for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Withhold)]
 pub struct RollbackPlan {
     pub attempt: Arc<Attempt>,
     pub reading: Arc<ReadingWithDrift>,

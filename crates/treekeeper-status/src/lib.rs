@@ -26,11 +26,10 @@ pub mod reading;
 mod reading_sentence;
 mod rows;
 mod table;
-mod without_data;
 
 use std::sync::Arc;
 
-use treekeeper_model::{GitFailure, Phrase, Revision, phrase};
+use treekeeper_model::{Phrase, Revision, phrase};
 
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
@@ -40,8 +39,6 @@ pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, Source, StageF
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub use rows::{DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRow, StatusRows, Topic};
-pub use without_data::facts_without_data;
-pub use without_data::{STEP_FAILED, WITHHELD};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;

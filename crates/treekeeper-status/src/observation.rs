@@ -13,18 +13,19 @@ use treekeeper_model::lock_queue::Contender;
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::rewind::Rewind;
 use treekeeper_model::safeguards::{RecordedSafeguard, SafeguardRecord, Safeguards};
-use treekeeper_model::{Observed, RecordFault};
+use treekeeper_model::{Observed, RecordFault, Withhold};
 use treekeeper_promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
 use treekeeper_reconciler::{Heals, StoredHeals};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::HeldDrift;
 
 /// A [`ClusterReading`] with the lock and the other records: everything but the managed tree.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct ReadingWithRecords {
     pub cluster: ClusterReading,
     pub convergence: HostConvergence,
     /// The queue of the lock, starting with its holder.
+    #[public]
     pub contenders: Vec<Contender>,
     pub records: Records,
     pub follow_ups: FollowUps,
@@ -33,17 +34,23 @@ pub struct ReadingWithRecords {
 }
 
 /// The records that restrict syncs and heals, as they are stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct Records {
     pub ledger: Observed<Option<Arc<Ledger>>>,
+    #[public]
     pub pauses: Observed<Pauses>,
+    #[public]
     pub heals: Observed<StoredHeals>,
+    #[public]
     pub rewind: Observed<Option<Rewind>>,
+    #[public]
     pub safeguards: Observed<Option<SafeguardRecord>>,
     /// The last write of the ledger and of the pauses, each if it is readable; 0 for an absent one.
+    #[public]
     pub change_zxids: [Option<i64>; 2],
     /// A number that rises when a record is deleted, but not when one is created.
     pub deletions: i64,
+    #[public]
     pub daemon: DaemonPresence,
 }
 

@@ -5,10 +5,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::{FollowUps, StepFailure};
 use treekeeper_model::reindex::{DocumentCount, Reindex};
-use treekeeper_model::{Phrase, RecordFault, Revision, phrase};
+use treekeeper_model::{Phrase, RecordFault, Revision, Withhold, phrase};
 
 /// The owed and failed steps of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct FollowUpReport {
     /// The reloads and required commands that are owed, and why the last attempt had no verdict.
     pub owed: Option<Phrase>,
@@ -25,14 +25,16 @@ pub struct FollowUpReport {
 }
 
 /// An owed reindex.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct ReindexReport {
+    #[public]
     pub collection: String,
     /// The changed fields; empty for a reader who may not see data.
     pub fields: Vec<String>,
     /// The commit that has changed them; `None` after a restore or an edit.
     pub commit: Option<Revision>,
     /// The last count; `None` if there has been none.
+    #[public]
     pub documents: Option<DocumentCount>,
     /// Why that count is not current, or why the reindex has not ended.
     pub obstacle: Option<String>,

@@ -9,7 +9,7 @@ use treekeeper_model::cluster::{ClusterReading, Host, Meaning};
 use treekeeper_model::follow_up::CLAIM_PATH;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, ZnodePath, Zxid, phrase};
+use treekeeper_model::{ClusterVersion, Phrase, RecordFault, Revision, Withhold, ZnodePath, Zxid, phrase};
 use treekeeper_promotion::{Ledger, Verdict, VerdictState};
 use treekeeper_sync::gate::HostConvergence;
 
@@ -19,7 +19,7 @@ use super::owed::FollowUpReport;
 use crate::observation::ReadingWithRecords;
 
 /// A [`ReadingWithRecords`] with the drift of the managed tree, and the facts that several views derive from it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct ReadingWithDrift {
     pub observation: Arc<ReadingWithRecords>,
     /// The deployed commit.
@@ -29,19 +29,25 @@ pub struct ReadingWithDrift {
     /// Whether host deploys are paused.
     pub paused: bool,
     /// The pauses of automatic syncs and self-healing that have not expired.
+    #[public]
     pub pauses: Vec<Pause>,
     /// The verdict on the newest deployment.
     pub verdict: Option<Verdict>,
     pub after_sync: FollowUpReport,
+    #[public]
     pub drift: Drift,
+    #[public]
     pub ahead: Option<AheadReport>,
     /// How the configuration reads the files, if the tree was deployed from them in another way.
+    #[public]
     pub files: Option<String>,
     /// Sorted by name.
     pub hosts: Vec<HostReport>,
     /// Why it is unknown whether the hosts have converged.
+    #[public]
     pub hosts_unknown: Option<String>,
     /// The hosts in the roster that are offline and not drained.
+    #[public]
     pub missing: Vec<MissingReport>,
 }
 
@@ -57,16 +63,20 @@ pub struct AheadReport {
 }
 
 /// A host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct HostReport {
     /// The name of the host's znode.
+    #[public]
     pub name: String,
     /// The version that the host reports.
+    #[public]
     pub version: Option<String>,
     /// Whether the host is not known to run the version that it should; also true if its `state` is `unknown`.
     pub behind: bool,
+    #[public]
     pub state: HostState,
     /// The error that the host reports.
+    #[public]
     pub error: Option<String>,
     /// Why its agent cannot repair the deployed files.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,8 +1,8 @@
 //! The one-sentence summary of a cluster's state.
 
 use treekeeper_model::cluster::{ClusterReading, Phase};
-use treekeeper_model::{ClusterVersion, Phrase, phrase, printable};
-use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
+use treekeeper_model::{Phrase, phrase};
+use treekeeper_sync::gate::HostConvergence;
 
 /// Describes a state that is broken or between two commits, or else how far the hosts have converged.
 pub(super) fn reading_sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> Phrase {

@@ -3,7 +3,7 @@
 use futures_util::stream::{self, StreamExt};
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, NAMED_MAX, Phrase, Problem, Revision, counted, listed, phrase, quoted};
+use treekeeper_model::{Failure, Phrase, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;

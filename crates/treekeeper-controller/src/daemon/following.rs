@@ -6,7 +6,7 @@ use treekeeper_convergence::agent::first;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{ClusterDecision, SyncTarget};
 use treekeeper_reconciler::{Event, Role};
-use treekeeper_status::{StageFacts, StatusInputs};
+use treekeeper_status::StageFacts;
 use treekeeper_sync::operation::Timestamp;
 
 use super::process::{CancelOf, ConnectionOf, Process};

@@ -4,9 +4,9 @@
 
 use treekeeper_app::service::Query;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, Problem};
+use treekeeper_model::{Failure, Problem, Withhold};
 use treekeeper_promotion::Facts;
-use treekeeper_status::{ClusterStatus, facts_without_data};
+use treekeeper_status::ClusterStatus;
 
 /// The part of a cluster that the HTTP server shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl Disclosure {
     pub(crate) fn of_status(self, status: ClusterStatus) -> ClusterStatus {
         match self {
             Disclosure::Everything => status,
-            Disclosure::StatusOnly => status.without_data(),
+            Disclosure::StatusOnly => status.amended(Withhold::withhold),
         }
     }
 
@@ -39,7 +39,7 @@ impl Disclosure {
     pub(crate) fn of_facts(self, facts: Facts) -> Facts {
         match self {
             Disclosure::Everything => facts,
-            Disclosure::StatusOnly => facts_without_data(facts),
+            Disclosure::StatusOnly => facts.withheld(),
         }
     }
 

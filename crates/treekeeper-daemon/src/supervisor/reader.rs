@@ -21,7 +21,7 @@ use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Failure, Problem, Revision};
+use treekeeper_model::{Failure, Problem, Revision, Withhold};
 use treekeeper_promotion::HiddenNames;
 use treekeeper_report::history::Commits;
 use treekeeper_session::Session;
@@ -503,7 +503,7 @@ impl Sources {
                     plan.warn(warning);
                 }
             }
-            Answer::History(report, _) if self.disclosure == Disclosure::StatusOnly => report.remove_data(),
+            Answer::History(report, _) if self.disclosure == Disclosure::StatusOnly => report.withhold(),
             Answer::Status(fresh) => {
                 let published = Arc::clone(&self.snapshot.borrow().report.known);
                 let status = fresh.status.amended(|known| {

@@ -19,7 +19,7 @@ use strum::Display;
 
 use crate::{
     ClusterVersion, DataVersion, NodeData, Observed, Phrase, Properties, RecordFault, Revision, Text, Value,
-    ZnodePath, Zxid, decode, encode,
+    Withhold, ZnodePath, Zxid, decode, encode,
 };
 
 pub use host_records::{
@@ -147,21 +147,26 @@ impl HostsNode {
 }
 
 /// A host below `/hosts`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct Host {
     /// The name of the host's znode.
+    #[public]
     pub name: String,
     /// The version that the host reports, with property links resolved; `None` if it reports none.
+    #[public]
     pub version: Observed<Option<ClusterVersion>>,
     /// The error that the host reports, if any.
+    #[public]
     pub error: Option<String>,
     /// The last line that the failed command has printed; safe to print.
     pub output: Option<String>,
     /// Why the host's agent cannot repair the deployed files.
     pub repair_error: Option<String>,
     /// The role that the host reports; safe to print.
+    #[public]
     pub role: Option<String>,
     /// The activity that the host's agent reports; safe to print.
+    #[public]
     pub state: Option<String>,
     /// The modification time of the host's znode, in milliseconds since 1970 by the server's clock, if it was read.
     pub modified_ms: Option<i64>,
@@ -210,26 +215,33 @@ impl Host {
 }
 
 /// The result of one read of `/hosts` and treekeeper's own znodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct ClusterReading {
     /// The path of the hosts' znode: the path in the state, or else the configured path.
+    #[public]
     pub hosts_path: HostsPath,
     /// The configured path, if the state has a different one.
+    #[public]
     pub other_hosts: Option<HostsPath>,
     /// `/hosts`, or `None` if it does not exist.
+    #[public]
     pub hosts_node: Option<HostsNode>,
     /// The children of `/hosts`, sorted by name.
     pub hosts: Vec<Host>,
     /// `/treekeeper/state`.
     pub state: StateReading,
     /// The roster and the rollout; `None` if they were not read.
+    #[public]
     pub host_records: Option<HostRecords>,
     /// The numbers of the entries below [`super::history::HISTORY_PATH`]; `None` if that znode is absent or was not
     /// read.
+    #[public]
     pub history: Option<BTreeSet<u64>>,
     /// The numbers of the entries below [`super::history::EDITS_PATH`]; `None` also if reading them is denied.
+    #[public]
     pub edits: Option<BTreeSet<u64>>,
     /// The children of [`OWN_PATH`], listed after the state; `None` if they were not read, or that is denied.
+    #[public]
     pub own_names: Option<Vec<String>>,
     /// The znodes that were skipped because reading them is denied.
     pub denied: Vec<ZnodePath>,

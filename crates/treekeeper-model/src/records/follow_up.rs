@@ -15,7 +15,9 @@ use super::record::{self, Declaration, Record};
 use super::reindex::{BreakingChange, Marks, Reindex, Reindexes};
 use super::skipped::SkippedReplicas;
 use crate::safeguards::Safeguard;
-use crate::{NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, ZnodePath, listed, phrase, printable};
+use crate::{
+    NAMED_BRIEF_MAX, Observed, Phrase, RecordFault, Revision, Withhold, ZnodePath, listed, phrase, printable,
+};
 
 /// The path prefix of all follow-up znodes.
 pub const FOLLOW_UP_PREFIX: &str = "/treekeeper/follow-up-";
@@ -36,14 +38,17 @@ pub const FAILURES_MAX: usize = 100;
 const REFUSALS_MAX: u32 = 6;
 
 /// The pending steps of one or more operations.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct Owed {
     /// The operations, oldest first.
+    #[public]
     pub sync_ids: Vec<String>,
     /// The kind of the newest operation.
+    #[public]
     pub kind: Kind,
     /// Whether any of the operations deployed a new commit, which the steps then judge.
     pub deploys: bool,
+    #[public]
     pub steps: Vec<FollowUpStep>,
     /// The last attempt since the newest operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -157,7 +162,7 @@ impl Reload {
 }
 
 /// An attempt that left steps pending.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct Attempt {
     pub at: Timestamp,
     /// Safe to print.
@@ -186,19 +191,21 @@ pub enum StepResult {
 }
 
 /// The last steps that failed, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 #[serde(default)]
 pub struct FailureLog {
     pub failures: Vec<StepFailure>,
 }
 
 /// A reload or an `[[after_sync]]` command that failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct StepFailure {
     /// The operations that the step followed, oldest first.
+    #[public]
     pub sync_ids: Vec<String>,
     /// The deployed commit.
     pub commit: Option<Revision>,
+    #[public]
     pub step: String,
     pub reason: String,
     pub at: Timestamp,
@@ -209,9 +216,10 @@ pub struct StepFailure {
 }
 
 /// The follow-up records that a cluster stores.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct FollowUps {
     /// The paths of the records, oldest first.
+    #[public]
     pub records: Vec<String>,
     /// The records, merged.
     pub owed: Observed<Option<Owed>>,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
 use super::record::{self, Declaration, Record};
-use crate::{Phrase, Revision, ZnodePath, phrase, printable, thousands};
+use crate::{Phrase, Revision, Withhold, ZnodePath, phrase, printable, thousands};
 
 /// The znode of [`Reindexes`].
 pub const REINDEX_PATH: &str = record::REINDEXES.path;
@@ -39,29 +39,33 @@ pub struct BreakingChange {
 }
 
 /// The reindexes of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct Reindexes {
     /// Sorted by collection.
     pub collections: Vec<Reindex>,
 }
 
 /// The reindex of one collection.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct Reindex {
+    #[public]
     pub collection: String,
     pub configset: ZnodePath,
     /// The kind and the commit of the last breaking change.
+    #[public]
     pub kind: Kind,
     pub commit: Option<Revision>,
     /// The formats of the documents after the last batch.
     pub formats: Formats,
     /// Oldest first.
+    #[public]
     pub batches: Vec<Batch>,
     /// When the last breaking change was written.
     #[serde(default)]
     pub broken_at: Option<Timestamp>,
     /// For some shards, a version above which every document has the schema of that change; empty once marked.
     #[serde(default)]
+    #[public]
     pub bounds: Marks,
     /// Whether the last marks were taken so late that they may include documents of the new schema.
     #[serde(default)]
@@ -71,7 +75,9 @@ pub struct Reindex {
     /// Whether the index was seen to hold a field in an old format, or may have, so that it needs a last reload.
     pub is_confirmed: bool,
     /// The search handler that counts the documents.
+    #[public]
     pub handler: Option<String>,
+    #[public]
     pub count: Option<DocumentCount>,
     /// When that count was made, or confirmed; at most a minute before the last count.
     #[serde(default, skip_serializing_if = "Option::is_none")]

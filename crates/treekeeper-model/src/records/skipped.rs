@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::record::{self, Declaration, Record};
-use crate::{NAMED_DETAILED_MAX, Phrase, ZnodePath, listed, phrase, printable};
+use crate::{NAMED_DETAILED_MAX, Phrase, Withhold, ZnodePath, listed, phrase};
 
 /// The znode of [`SkippedReplicas`].
 pub const SKIPPED_PATH: &str = record::SKIPPED.path;
@@ -17,8 +17,9 @@ pub const SKIPPED_PATH: &str = record::SKIPPED.path;
 pub type Cores = BTreeMap<String, String>;
 
 /// The replicas that are not known to have loaded their configset.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct SkippedReplicas {
+    #[public]
     pub configsets: BTreeMap<ZnodePath, Cores>,
     /// Counts the reloads that have skipped a replica, so that an older attempt never clears a newer entry.
     pub generation: u64,
@@ -28,7 +29,7 @@ pub struct SkippedReplicas {
 }
 
 /// A failed attempt to reload the replicas that are active again.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
 pub struct CatchUpFailure {
     pub at: Timestamp,
     /// The number of consecutive failed attempts.

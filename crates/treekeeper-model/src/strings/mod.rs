@@ -7,3 +7,4 @@ pub(super) mod spelling;
 pub mod subjects;
 pub(super) mod text;
 pub mod text_file;
+pub(crate) mod withhold;

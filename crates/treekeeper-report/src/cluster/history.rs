@@ -8,15 +8,14 @@ use serde::Serialize;
 use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::{named_commit, quoted_subject};
-use treekeeper_model::{Revision, brief_duration, counted, listed, phrase, printable};
+use treekeeper_model::{Phrase, Revision, Withhold, brief_duration, counted, listed, phrase, printable};
 use treekeeper_plan::Counts;
 use treekeeper_status::drift::and_acls;
-use treekeeper_status::{STEP_FAILED, WITHHELD};
 
 use crate::hint::Invocation;
 
 /// The deployments in the history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct HistoryReport {
     /// Newest first.
     pub deployments: Vec<Deployment>,
@@ -25,18 +24,21 @@ pub struct HistoryReport {
     pub older_backups: Vec<u64>,
     /// Why heals and edits are not listed, if ACLs hide them.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub edits_unknown: Option<String>,
     /// Why it is unknown which commits, reloads and commands have failed, if ACLs hide that.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub failures_unknown: Option<String>,
 }
 
 /// One entry of the history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 #[serde(untagged)]
 #[expect(clippy::large_enum_variant, reason = "nearly every entry is known")]
 pub enum Deployment {
     Known(KnownDeployment),
+    #[public]
     Unreadable {
         number: u64,
         /// Why the entry cannot be read; safe to print.
@@ -45,15 +47,20 @@ pub enum Deployment {
 }
 
 /// A readable history entry, with its commit, time and actor.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct KnownDeployment {
     pub number: u64,
+    #[public]
     pub commit: String,
     /// The previous version in `/hosts`.
+    #[public]
     pub from: Option<String>,
     /// RFC 3339.
+    #[public]
     pub at: String,
+    #[public]
     pub by: String,
+    #[public]
     pub kind: Kind,
     /// The number of created znodes.
     pub created: usize,
@@ -69,6 +76,7 @@ pub struct KnownDeployment {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub converge_ms: Option<i64>,
     /// The digest of the plan that would undo the deployment.
+    #[public]
     pub inverse: Option<String>,
     /// The number of znodes that were backed up.
     pub saved: usize,
@@ -76,6 +84,7 @@ pub struct KnownDeployment {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_saved: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub not_saved_reason: Option<String>,
     /// The older backups that were deleted to make room for this backup.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -86,6 +95,7 @@ pub struct KnownDeployment {
     /// The commits that the deployment brought, or that a rollback undid, newest first. Absent if that is only
     /// `commit`, or if git cannot tell.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub included: Vec<IncludedCommit>,
     /// The number of all those commits.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,18 +105,21 @@ pub struct KnownDeployment {
     pub before: Option<Revision>,
     /// The znodes that the commit deletes, and that the deployment kept for other clients' znodes below them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub kept: Vec<String>,
     /// Whether the commit is known to have failed in this cluster.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
     /// The znodes in the backup, if they were requested and the backup is still stored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub backup: Vec<SavedZnode>,
     /// Why reloads or `[[after_sync]]` commands failed after the deployment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub failures: Vec<String>,
+    pub failures: Vec<Phrase>,
     /// Why the failures are unknown, if ACLs hide them; only for a single entry.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[public]
     pub failures_unknown: Option<String>,
     /// Whether the rollback was the response to a failed commit.
     #[serde(skip)]
@@ -115,6 +128,7 @@ pub struct KnownDeployment {
     #[serde(skip)]
     pub is_repeated: bool,
     #[serde(skip)]
+    #[public]
     sync_id: String,
 }
 
@@ -234,15 +248,6 @@ impl HistoryReport {
     /// Returns the report as text for people; `None` without deployments.
     pub fn text(&self, commits: &Commits, reader: &Invocation) -> Option<String> {
         (!self.deployments.is_empty()).then(|| self.table(commits, reader))
-    }
-
-    /// Removes the reasons why reloads and commands have failed, which can quote the data of znodes.
-    pub fn remove_data(&mut self) {
-        for deployment in &mut self.deployments {
-            if let Deployment::Known(known) = deployment {
-                known.failures.fill(format!("{STEP_FAILED}; {WITHHELD}"));
-            }
-        }
     }
 
     /// Returns the table of deployments, followed by notes on failures and backups.
@@ -400,7 +405,10 @@ impl KnownDeployment {
 
     /// Adds the steps that failed after the deployment.
     pub fn note_failures(&mut self, log: &FailureLog) {
-        self.failures = log.after(&self.sync_id).map(ToString::to_string).collect();
+        let failures = log.after(&self.sync_id);
+        self.failures = failures
+            .map(|failure| Phrase::quotation(&failure.to_string()))
+            .collect();
     }
 
     /// Returns the start of the entry's row: its commit, or its number if it has deployed none; safe to print.

@@ -2,11 +2,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Phrase, SpanKind, counted, listed, phrase};
-use treekeeper_promotion::VerdictState;
+use treekeeper_model::{Phrase, SpanKind, counted, phrase};
 use treekeeper_status::{ClusterStatus, StatusRow, StatusRows, Topic};
 use treekeeper_sync::action::Step;
-use treekeeper_sync::gate::Blocker;
 
 use super::commit_rows::{branch_row, deployed_row};
 use super::condensed;

@@ -5,7 +5,7 @@ use treekeeper_promotion::Wait;
 use treekeeper_sync::action::{Action, Deployer, Overrides, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
-use crate::condition::{Condition, Kind, NoDaemon};
+use crate::condition::{Condition, NoDaemon};
 use crate::observation::DaemonPresence;
 
 /// Returns the sync of the deployed commit, which does the work that no daemon will do; `None` if one may run.

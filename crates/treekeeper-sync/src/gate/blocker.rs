@@ -6,8 +6,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::remedy::{LiftBlocker, Remedy};
 use treekeeper_model::{
-    BranchChoice, ClusterVersion, Phrase, Relation, Revision, TargetBranch, ZnodePath, listed, phrase,
-    printable,
+    BranchChoice, ClusterVersion, Phrase, Relation, Revision, TargetBranch, Withhold, ZnodePath, listed,
+    phrase, printable,
 };
 use treekeeper_plan::acls::AclFault;
 use treekeeper_plan::{NestedCluster, OverBudget, TakeoverLosses};
@@ -17,7 +17,7 @@ use super::hosts::missing;
 use super::{Absence, Conflicts, Withheld};
 
 /// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Withhold)]
 pub enum Blocker {
     /// An operator, or an agent, stopped the cluster.
     #[error("{}", self.phrase())]
@@ -27,6 +27,7 @@ pub enum Blocker {
         /// When `/hosts` was last written, if that was read; in whole seconds.
         since: Option<Timestamp>,
         /// The hosts that report an error, as far as they were read.
+        #[public]
         hosts: Vec<FailingHost>,
     },
     /// The state is older than one that this machine has seen.
@@ -37,6 +38,7 @@ pub enum Blocker {
     Restored { seen: u64, generation: u64 },
     /// A host has not reached the version that it should run.
     #[error("host {host} has not converged ({} -> {expected})", shown(actual.as_ref()))]
+    #[public]
     NotConverged {
         host: String,
         /// The version that the host reports, if any.
@@ -46,6 +48,7 @@ pub enum Blocker {
     },
     /// ACLs hide the versions of these hosts.
     #[error("it is unknown whether {} converged: {denial}", hosts_have(hosts))]
+    #[public]
     UnreadHosts {
         hosts: Vec<String>,
         /// The phrase that names the denied znodes.
@@ -55,9 +58,11 @@ pub enum Blocker {
     },
     /// Hosts are missing.
     #[error("{0}")]
+    #[public]
     Absent(Absence),
     /// The deployed commit is not an ancestor of the new one.
     #[error("{}", self.phrase())]
+    #[public]
     History {
         relation: Relation,
         deployed: Revision,
@@ -87,6 +92,7 @@ pub enum Blocker {
         "earlier syncs of this tree read {}, but this sync would read {}",
         recorded.against(ours).0, recorded.against(ours).1
     )]
+    #[public]
     OtherMeaning {
         /// The settings recorded in the state.
         recorded: Meaning,
@@ -95,9 +101,11 @@ pub enum Blocker {
     },
     /// The cluster is held at a commit.
     #[error("{}", self.phrase())]
+    #[public]
     Pinned { pin: Pin },
     /// The syncer before used another lock, so that the two would not exclude each other.
     #[error("earlier syncs of this tree used {}, but this sync would use {}", recorded.locks(), ours.locks())]
+    #[public]
     OtherLock {
         /// The style in the state.
         recorded: LockStyle,
@@ -106,6 +114,7 @@ pub enum Blocker {
     },
     /// The hosts of the cluster are at another node than the configured one.
     #[error("this cluster's hosts znode is {recorded}, but this configuration uses {ours}")]
+    #[public]
     OtherHosts {
         /// The node in the state.
         recorded: HostsPath,
@@ -117,6 +126,7 @@ pub enum Blocker {
         "the commit has no tree files and no mounts, but earlier commits defined {roots} subtree{}{}",
         if *roots == 1 { "" } else { "s" }, moved(moved_to)
     )]
+    #[public]
     NoFiles {
         roots: usize,
         /// The other directories of the commit that have such files.
@@ -127,18 +137,21 @@ pub enum Blocker {
         "{} is skipped, so {} would lose the keys of that layer",
         printable(file), printable(root.as_str())
     )]
+    #[public]
     SkippedFile { file: String, root: ZnodePath },
     /// A directory with mounted files has become a symbolic link or a submodule.
     #[error(
         "{} is now a symbolic link or a submodule, which is skipped, so {} would lose its file",
         printable(link), printable(root.as_str())
     )]
+    #[public]
     LinkedDirectory { link: String, root: ZnodePath },
     /// No branch was given, and the repository's default is not the cluster's branch.
     #[error(
         "this cluster follows branch {}, but the repository's HEAD is branch {}",
         printable(recorded), printable(&ours.name)
     )]
+    #[public]
     OtherBranch { recorded: String, ours: TargetBranch },
     /// The plan deletes protected znodes.
     #[error(
@@ -148,6 +161,7 @@ pub enum Blocker {
         printable(protection.glob.as_str()),
         protection.protected_by
     )]
+    #[public]
     Protected {
         /// The first znode.
         path: String,
@@ -161,27 +175,35 @@ pub enum Blocker {
         printable(_0.root.as_str()),
         _0.by.as_ref().map(|by| format!(" and was last synced by {}", printable(by))).unwrap_or_default()
     )]
+    #[public]
     OtherCluster(NestedCluster),
     /// The plan would break a Solr collection.
     #[error("{0}")]
+    #[public]
     ConfigsetInUse(BrokenConfigset),
     /// The plan changes a Solr schema so that an index would refuse documents, or misread them.
     #[error("{}", _0.message)]
+    #[public]
     BreaksIndex(SchemaFinding),
     /// The commit introduces a finding that makes a file wrong.
     #[error("{0}")]
+    #[public]
     Misread(String),
     /// The commit introduces a fault for which Solr would refuse or misread a configset.
     #[error("{}", _0.message)]
+    #[public]
     Unloadable(SchemaFinding),
     /// A file of a configset exceeds the `jute.maxbuffer` of a Solr node.
     #[error("{0}")]
+    #[public]
     TooLargeForSolr(String),
     /// The plan deletes more than the policy allows.
     #[error("{0}")]
+    #[public]
     TooManyDeletes(OverBudget),
     /// The plan deletes undefined znodes below top-level znodes that were never synced.
     #[error("{0}")]
+    #[public]
     NotTakenOver(TakeoverLosses),
     /// The plan overwrites drift at these znodes, under `on_drift = "refuse"`.
     #[error(
@@ -197,6 +219,7 @@ pub enum Blocker {
         "the plan would overwrite {znodes} znode{} that cannot be restored from git, and {why}",
         if *znodes == 1 { "" } else { "s" }
     )]
+    #[public]
     NoBackup {
         znodes: usize,
         why: String,
@@ -204,6 +227,7 @@ pub enum Blocker {
     },
     /// An ACL is refused; `more` further znodes have a fault of the same kind.
     #[error("{fault}{}", likewise(*more))]
+    #[public]
     Acl { fault: AclFault, more: usize },
     /// The commit has failed here before, or its stage may not deploy it yet.
     #[error("{}", _0.why)]
@@ -211,8 +235,10 @@ pub enum Blocker {
     /// A command of `[[before_sync]]` did not succeed.
     #[error("the [[before_sync]] command {program} {how}")]
     Vetoed {
+        #[public]
         program: String,
         /// How the command ended, as the end of a sentence.
+        #[public]
         how: String,
         /// The end of the command's output, safe to print.
         output: Vec<String>,

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_BRIEF_MAX, Withhold, ZnodePath, listed, printable};
 
 /// The conflicts of a plan under `on_drift = "never-overwrite"`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub struct Conflicts {
     pub paths: Vec<ZnodePath>,
     /// Whether the live tree could be compared with a deployed commit.

@@ -5,36 +5,43 @@
 
 use jiff::Timestamp;
 use std::collections::BTreeSet;
+use treekeeper_model::{ClusterVersion, Withhold};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::ClusterVersion;
 use treekeeper_model::cluster::ClusterReading;
 
 use super::{Absence, Expected, HostFailure, HostRules, MissingHost};
 
 /// The hosts' progress with the version in `/hosts`, by the rules of `[hosts]`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 #[serde(default)]
 pub struct HostConvergence {
+    #[public]
     pub state: ConvergenceState,
     /// How many online hosts run the version.
     pub converged: usize,
     /// The online hosts that are waited for, and are not known to run the version.
+    #[public]
     pub behind: Vec<String>,
     /// The offline hosts that are waited for.
+    #[public]
     pub missing: Vec<String>,
     /// The hosts that went offline in mid-deploy under `gate = "live"`. They do not block the next sync.
+    #[public]
     pub vanished: Vec<String>,
     /// The hosts that keep their version after a restore of ZooKeeper. They do not block the next sync.
+    #[public]
     pub holding: Vec<String>,
     /// Why a host, the roster or the state cannot be read.
+    #[public]
     pub unknown: Option<String>,
     pub failure: Option<HostFailure>,
     /// Whether the version is the deployed commit. Only the gate and `monitor` accept another one.
     pub is_of_deployed_commit: bool,
     /// The missing hosts, and the other rules about online hosts that are not met.
     #[serde(skip)]
+    #[public]
     pub absences: Vec<Absence>,
     /// Whether the configuration lists the hosts, so that removing one from the roster ends no wait.
     #[serde(skip)]

@@ -6,15 +6,17 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, LastDeploy};
-use treekeeper_model::{ClusterVersion, NAMED_MAX, Phrase, Revision, listed, phrase, printable};
+use treekeeper_model::{ClusterVersion, NAMED_MAX, Phrase, Revision, Withhold, listed, phrase, printable};
 
 use super::{Absence, HostRules};
 
 /// The failure of some hosts to deploy the deployed commit; all texts are safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct HostFailure {
     pub commit: Revision,
+    #[public]
     pub blame: Blame,
+    #[public]
     pub hosts: Vec<String>,
     /// The first host's error, with the last line of its output.
     pub error: String,

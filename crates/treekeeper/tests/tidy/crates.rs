@@ -11,12 +11,19 @@ type Graph = BTreeMap<String, BTreeSet<String>>;
 
 /// Crates, and the only crates that they may reach.
 const ONLY: &[(&str, &[&str])] = &[
-    ("treekeeper-git", &["treekeeper-model", "treekeeper-process"]),
-    ("treekeeper-plan", &["treekeeper-model", "treekeeper-secrets"]),
+    (
+        "treekeeper-git",
+        &["treekeeper-derive", "treekeeper-model", "treekeeper-process"],
+    ),
+    (
+        "treekeeper-plan",
+        &["treekeeper-derive", "treekeeper-model", "treekeeper-secrets"],
+    ),
     (
         "treekeeper-solr",
         &[
             "treekeeper-formats",
+            "treekeeper-derive",
             "treekeeper-model",
             "treekeeper-plan",
             "treekeeper-secrets",

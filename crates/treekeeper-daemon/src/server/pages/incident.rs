@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_app::service::{Answer, Query};
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, counted, printable};
+use treekeeper_model::{NAMED_BRIEF_MAX, counted, printable};
 use treekeeper_promotion::{CommitChange, FailedChange};
 use treekeeper_report::history::Commits;
 use treekeeper_report::masked_plan::MaskedPlan;

@@ -187,7 +187,7 @@ impl Row {
             failures: known
                 .losses()
                 .map(|loss| format!("the operation {loss}"))
-                .chain(known.failures.clone())
+                .chain(known.failures.iter().map(ToString::to_string))
                 .collect(),
             changes: known.counts().in_words(["created", "changed", "deleted"]),
             took: known.took(),

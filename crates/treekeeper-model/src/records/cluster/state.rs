@@ -12,8 +12,8 @@ use super::roots::{self, RootNames, Roots};
 use super::stop::hold_origin;
 use super::{HostsPath, LockStyle, Meaning, ROOTS_PATH, STATE_PATH, StopNote};
 use crate::{
-    ClusterVersion, DataVersion, Observed, Phrase, Reason, RecordFault, Revision, SecretPaths, Zxid, hex,
-    json_value, phrase,
+    ClusterVersion, DataVersion, Observed, Phrase, Reason, RecordFault, Revision, SecretPaths, Withhold,
+    Zxid, hex, json_value, phrase,
 };
 
 /// The only schema of the state node that this release writes and reads.
@@ -133,7 +133,7 @@ pub struct PastOutcome {
 }
 
 /// Treekeeper's own node, `/treekeeper/state`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct ClusterState {
     /// `STATE_SCHEMA`.
     pub schema: u32,
@@ -141,19 +141,24 @@ pub struct ClusterState {
     pub repository: Option<Revision>,
     /// How the files of `commit` were read; none in states of releases that did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub meaning: Option<Meaning>,
     /// The syncers' `git.path`, while a rollback has gone back to before a move of that directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub configured_path: Option<String>,
     /// The branch that the cluster follows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub branch: Option<String>,
     /// Counts the syncs that wrote.
     pub generation: u64,
+    #[public]
     pub phase: Phase,
     /// The commit that was last applied completely: the deployed one.
     pub commit: Option<Revision>,
     /// While applying: the version that `/hosts` had, as JSON text.
+    #[public]
     pub from: Option<String>,
     /// While applying: the target commit.
     pub to: Option<Revision>,
@@ -162,11 +167,13 @@ pub struct ClusterState {
     pub interrupted: Vec<Revision>,
     /// The commits that were rolled back, as far as their ownership rules matter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub left: Option<LeftCommits>,
     /// Whether the last sync ignored any znodes; if so, no znode is read until the files show which are ignored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignores: bool,
     /// The sync that wrote this.
+    #[public]
     pub sync_id: String,
     /// The number of committed batches.
     pub step: usize,
@@ -174,62 +181,79 @@ pub struct ClusterState {
     pub steps: usize,
     /// The commit that the cluster is held at, from the first transaction of a rollback until `unpin`.
     #[serde(default)]
+    #[public]
     pub pinned: Option<Pin>,
     /// The deployed commit, if a rollback has chosen it; an earlier release keeps this field when it deploys another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_target: Option<Revision>,
     /// The last commit that the hosts ran before the deployed one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub ran_before: Option<RanBefore>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub allowed: Option<UsedAllowances>,
     /// The failed changes that the last sync has brought back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub returned: Option<ReturnedChanges>,
     /// The deployment that a rollback has undone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub undone: Option<UndoneDeployment>,
     /// Which writes of `/hosts` have chosen no version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub carried: Option<super::CarriedVersion>,
     /// Globs of znodes that are never deleted, as set by the commit and the configuration of the last
     /// complete sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub protected: Vec<String>,
     /// The mounts of returned files in which a rollback has kept other clients' znodes. Those are not taken over.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[public]
     pub shared_roots: BTreeSet<String>,
     /// The identities that `self` of the ACL rules stood for, without hashes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[public]
     pub identities: Vec<String>,
     /// The znodes that hold decrypted data, or ever did; `PATH/**` stands for a subtree.
     #[serde(default, skip_serializing_if = "SecretPaths::is_empty")]
+    #[public]
     pub decrypted: SecretPaths,
     /// The digest of the tree of `commit` (`plan::TreeDigest`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub tree_sha256: Option<String>,
     /// The newest commit that a sync has found to have exactly this tree: `commit` itself, or a later commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen: Option<Revision>,
     /// The digest of `seen` and `tree_sha256` together; `seen` is trusted only if this matches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub seen_sha256: Option<String>,
     /// Set while an operator has stopped the cluster.
     #[serde(default)]
     pub stop: Option<StopNote>,
     /// Set while an operator has paused the hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[public]
     pub pause: Option<PauseNote>,
     /// The actor that wrote the state.
+    #[public]
     pub by: String,
     /// When, RFC 3339.
+    #[public]
     pub at: String,
     /// Top-level nodes that the commit's `.zk` files define, and its mounts outside of these, without the leading slash;
     /// kept at [`ROOTS_PATH`].
     #[serde(skip)]
+    #[public]
     pub roots: RootNames,
     /// The roots of earlier commits that have not been pruned; kept at [`ROOTS_PATH`].
     #[serde(skip)]
+    #[public]
     pub orphans: BTreeSet<String>,
     /// The number of invalid names at [`ROOTS_PATH`], which are ignored.
     #[serde(skip)]
@@ -242,18 +266,23 @@ pub struct ClusterState {
     pub created: Option<Zxid>,
     /// The lock style in use.
     #[serde(default)]
+    #[public]
     pub lock: LockStyle,
     /// The hosts' node.
     #[serde(default, skip_serializing_if = "HostsPath::is_default")]
+    #[public]
     pub hosts: HostsPath,
     /// The grants for the commit that is being applied.
     #[serde(default)]
+    #[public]
     pub grants: KeptGrants,
     /// The last outcomes, newest last.
     #[serde(default)]
+    #[public]
     pub outcomes: Vec<PastOutcome>,
     /// Unknown fields, written by a newer release with the same schema.
     #[serde(flatten)]
+    #[public]
     pub extra: serde_json::Map<String, serde_json::Value>,
 }
 
@@ -435,7 +464,7 @@ impl ClusterState {
 pub type StateReading = Observed<StateNode>;
 
 /// The content of the state znode.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Withhold)]
 pub enum StateNode {
     /// The znode is absent: treekeeper never synced the cluster, or the znode was removed by hand.
     Absent,

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
 use crate::{
-    ClusterVersion, Fragment, Phrase, Reason, Revision, SpanKind, Value, abridged, json_value, phrase,
+    ClusterVersion, Fragment, Phrase, Reason, Revision, SpanKind, Value, Withhold, abridged, json_value,
+    phrase,
 };
 
 /// The author of the stops and rollbacks that follow a failed deployment.
@@ -86,6 +87,12 @@ impl StopNote {
             && self
                 .hosts_data_version
                 .is_none_or(|version| version == hosts.data_version.0)
+    }
+}
+
+impl Withhold for StopNote {
+    fn withhold(&mut self) {
+        self.remove_cause();
     }
 }
 

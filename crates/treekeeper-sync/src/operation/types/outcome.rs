@@ -9,16 +9,14 @@ use std::time::Duration;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{
-    AllowKind, Allowed, ClusterVersion, Failure, Phrase, Revision, RootScope, TargetBranch, Zxid, printable,
-};
-use treekeeper_plan::{Batch, LastWrite, Plan};
-use treekeeper_solr::{NeededReload, SchemaFinding, abridged};
+use treekeeper_model::{Allowed, ClusterVersion, Failure, Phrase, Revision, RootScope, printable};
+use treekeeper_plan::{Batch, Plan};
+use treekeeper_solr::abridged;
 use treekeeper_treefile::Diagnostic;
 
 use super::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChecks, Preview, Writes};
-use crate::gate::{Asked, Blocker};
-use crate::operation::{Backup, LockHeld, Op, Restricted, Stale};
+use crate::gate::Blocker;
+use crate::operation::{Backup, LockHeld, Stale};
 
 /// The time after which a running fetch is reported, since its timeout can take minutes.
 pub const FETCH_OVERDUE: Duration = Duration::from_secs(15);

@@ -186,7 +186,9 @@ impl<'a> StageEvaluator<'a> {
 
         // Find the newest commit that waits for an approval, so that operators can be asked for it.
         let lacks_approval = |candidate: &&Revision| {
-            let lacks = |member: &Member| matches!(self.gate(member, candidate), Some(Wait::Approval { .. }));
+            let lacks = |member: &Member| {
+                !member.is_unread() && matches!(self.gate(member, candidate), Some(Wait::Approval { .. }))
+            };
             self.stage.needs_approval
                 && self
                     .members()

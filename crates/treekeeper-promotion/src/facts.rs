@@ -188,6 +188,11 @@ impl Member {
         has_failed && matches!(self.health.trouble, Some((ClusterBlocker::Stopped, _)))
     }
 
+    /// Returns whether no reading of the cluster is known, so that its empty ledger says nothing.
+    pub fn is_unread(&self) -> bool {
+        self.unavailable.is_some() && self.current().is_none()
+    }
+
     /// Records the state that was observed.
     pub fn note_health(&mut self, health: &Observed<ClusterHealth>) {
         self.unavailable = health

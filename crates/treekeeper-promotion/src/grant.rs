@@ -302,7 +302,7 @@ impl Facts {
                         .is_some_and(|it| it.newer.contains(candidate))
             }
             // The commit of a cluster that was never read says nothing.
-            None if member.unavailable.is_some() => candidate == commit,
+            None if member.is_unread() => candidate == commit,
             current => self.branch.is_newer(candidate, current),
         };
         let older = self.branch.commits().iter().skip(self.branch.after(commit).len());

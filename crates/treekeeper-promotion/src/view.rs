@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use treekeeper_model::{Phrase, Revision};
 
+use super::Unavailable;
 use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};
 use super::ledger::Verdict;
@@ -83,6 +84,11 @@ impl StageView<'_> {
 
     /// Returns the decision for one of the stage's clusters.
     pub fn outlook(&self, member: &Member) -> ClusterDecision {
+        // The cluster may have every commit and approval that it seems to lack.
+        if member.is_unread() && matches!(member.unavailable, Some(Unavailable::Unreachable(_))) {
+            return ClusterDecision::default();
+        }
+
         let warned = |commit: &Revision| Some((commit.clone(), self.rejection_warning(commit)?));
         let mut suspects = Vec::new();
         let mut stage_target = None;

@@ -134,6 +134,7 @@ impl FleetAction {
             is_lifted: !is_stop,
             clusters: self.targets.keys().cloned().collect(),
             replaced: None,
+            taken_by: Vec::new(),
         });
 
         fleet.sort_by_key(|(name, _)| !self.is_for(name));

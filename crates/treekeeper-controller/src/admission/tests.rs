@@ -75,6 +75,7 @@ fn limit_turns(evidence: &mut Evidence) {
 fn store_stop(evidence: &mut Evidence) {
     let stop = FleetStop {
         replaced: None,
+        taken_by: Vec::new(),
         id: "1".to_owned(),
         at: evidence.now,
         by: "operator".to_owned(),

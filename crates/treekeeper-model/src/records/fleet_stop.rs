@@ -27,6 +27,9 @@ pub struct FleetStop {
     /// record is stored, and in the records of releases up to 0.10.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced: Option<Vec<String>>,
+    /// Clusters that are known to have taken the stop. That counts only while their own records cannot be read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub taken_by: Vec<String>,
 }
 
 impl FleetStop {

@@ -544,6 +544,7 @@ mod tests {
             is_lifted: false,
             clusters: vec![number.to_string()],
             replaced: None,
+            taken_by: Vec::new(),
         };
         let pauses = Pauses {
             stops: (0..500).map(stop).collect(),

@@ -211,8 +211,9 @@ impl StageProgress {
                 None => {
                     let wait = view.wait(member, commit);
                     let found = without_verdict(facts, member, commit, wait.as_ref(), is_skipped);
-                    needs_approval |=
-                        matches!(wait, Some(Wait::Approval { .. })) && found.0 != CommitState::Superseded;
+                    needs_approval |= !member.is_unread()
+                        && matches!(wait, Some(Wait::Approval { .. }))
+                        && found.0 != CommitState::Superseded;
                     found
                 }
             };

@@ -97,6 +97,7 @@ pub(super) fn server_config(configured: &LoadedConfiguration, fleet: Arc<Fleet>)
         url: serve.url.clone(),
         invocation: configured.configuration.invocation.clone(),
         has_open_metrics: serve.has_open_metrics,
+        reload_failures: Default::default(),
         fleet,
     }
 }
@@ -111,7 +112,7 @@ impl Reloader<'_> {
         log: &dyn Log,
     ) {
         loop {
-            let (result, done, failed) = tokio::select! {
+            let (place, result, done, failed) = tokio::select! {
                 Some(()) = signals.recv() => {
                     service_manager::reloading();
                     let result = read().and_then(|new| {
@@ -120,16 +121,22 @@ impl Reloader<'_> {
                     });
                     service_manager::ready();
                     let invalid = "The new configuration is invalid; the previous one remains in effect.";
-                    (result, "Reloaded the configuration.", invalid)
+                    (0, result, "Reloaded the configuration.", invalid)
                 }
                 () = files.changed() => {
                     let invalid = "A changed token, secret or certificate is invalid; its previous value \
                                    remains in effect.";
-                    (self.renew(), "Reloaded the changed tokens, secrets or certificates.", invalid)
+                    (1, self.renew(), "Reloaded the changed tokens, secrets or certificates.", invalid)
                 }
             };
 
             let text = if result.is_ok() { done } else { failed };
+            let failure = result
+                .as_ref()
+                .err()
+                .map(|problem| format!("{failed} Cause: {problem}"));
+            self.server_config
+                .send_modify(|it| it.reload_failures[place] = failure);
             log.reloaded(result.as_ref().err(), text);
             self.server_config
                 .borrow()

@@ -98,6 +98,8 @@ pub struct ServerConfig {
     pub has_open_metrics: bool,
     /// The certificate; without one, plain HTTP.
     pub tls: Option<Tls>,
+    /// Why the last reload of the configuration has failed, and why that of the credentials has.
+    pub reload_failures: [Option<String>; 2],
     pub fleet: Arc<Fleet>,
 }
 

@@ -94,6 +94,8 @@ pub(crate) struct Frame {
     pub(crate) is_stale: bool,
     /// Why the branch may have newer commits than the page knows.
     pub(crate) git_failure: Option<Phrase>,
+    /// Why the daemon still uses an older configuration or older credentials.
+    pub(crate) reload_failures: Vec<String>,
     /// The generation of the published state; the page's content is at least this new.
     pub(crate) generation: u64,
 }
@@ -171,6 +173,7 @@ impl Frame {
             address: context.target.clone(),
             is_stale: is_of_one && report.has(Kind::Unreachable),
             git_failure: report.fetch_failure(),
+            reload_failures: reload_failures(context, caller),
             generation: caller.generation,
         }
     }
@@ -197,6 +200,7 @@ impl Frame {
             address: String::new(),
             is_stale: false,
             git_failure: None,
+            reload_failures: Vec::new(),
             generation: 0,
         }
     }
@@ -345,6 +349,15 @@ pub(crate) fn time(at: impl AsRef<str>) -> String {
         |_| at.to_owned(),
         |time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
     )
+}
+
+/// Returns the failed reloads to an admin of all stages. They can mean that a revoked token still works.
+fn reload_failures(context: &RequestContext, caller: &Caller) -> Vec<String> {
+    if !may(context, caller, Role::Admin) || !context.fleet.hidden().is_empty() {
+        return Vec::new();
+    }
+    let failures = context.server_config.borrow().reload_failures.clone();
+    failures.into_iter().flatten().collect()
 }
 
 /// Returns whether the caller has a role.

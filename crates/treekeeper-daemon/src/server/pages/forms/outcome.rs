@@ -1,11 +1,12 @@
 //! The outcome of a submitted form in each cluster, at the top of the overview or of the pipeline.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
-use treekeeper_model::{CommandLine, Phrase, phrase};
+use treekeeper_model::{CommandLine, NAMED_BRIEF_MAX, Phrase, phrase};
 use treekeeper_report::Line;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::ActionState;
@@ -50,6 +51,18 @@ impl Submitted {
             by: String::new(),
         };
         let mut rows = Vec::from_iter(entries.iter().map(|(name, entry)| row(context, name, entry)));
+        if entries.len() > 1 {
+            // The failures come first. Of many successes, only those that have more to say are listed.
+            let mut places = entries.iter();
+            rows.retain(|row| {
+                places.next().is_some_and(|(_, entry)| entry.backup.is_some())
+                    || row.tone != GOOD
+                    || entries.len() <= NAMED_BRIEF_MAX
+            });
+            rows.sort_by_key(|row| [BAD, WAIT, GOOD].iter().position(|tone| *tone == row.tone));
+            let tone = rows.first().map_or(GOOD, |worst| worst.tone);
+            rows.insert(0, remark(tone, "result", summary(context, &entries)));
+        }
         if self.repeated {
             rows.push(remark(
                 WAIT,
@@ -62,6 +75,13 @@ impl Submitted {
             sentences::by_cluster(warnings)
                 .into_iter()
                 .map(|text| remark(WAIT, "warning", text)),
+        );
+
+        let notes = entries.iter().map(|(name, entry)| (&name[..], notes(entry)));
+        rows.extend(
+            sentences::by_cluster(notes)
+                .into_iter()
+                .map(|text| remark(WAIT, "note", text)),
         );
 
         // The hints of a failure are about the daemon's own retries, and the pipeline has the steps of several clusters.
@@ -98,6 +118,35 @@ pub(super) async fn entries(clusters: &[Arc<Cluster>], id: &str) -> Vec<(String,
     join_all(reads).await.into_iter().flatten().collect()
 }
 
+/// Returns in how many clusters an action is done, and names the others.
+fn summary(context: &RequestContext, entries: &[(String, AuditEntry)]) -> Phrase {
+    let mut groups = BTreeMap::<&str, Vec<&str>>::new();
+    for (name, entry) in entries {
+        let words = match entry.state {
+            ActionState::Succeeded => continue,
+            _ if is_stop_stored(context, entry) => "the stop is stored for",
+            ActionState::Pending => "running in",
+            ActionState::Unknown => "unknown in",
+            ActionState::Refused | ActionState::Failed => "not done in",
+        };
+        groups.entry(words).or_default().push(name);
+    }
+
+    let done = entries.len() - groups.values().map(Vec::len).sum::<usize>();
+    let mut text = phrase!("Done in {} of {}", done, counted(entries.len(), "cluster"));
+    for (words, names) in groups {
+        text = phrase!("{}; {} {}", text, words, listed(&names, NAMED_MAX));
+    }
+    text.words(".")
+}
+
+/// Returns whether a stop has not reached its cluster, and was stored for it. That stays true once it is applied.
+fn is_stop_stored(context: &RequestContext, entry: &AuditEntry) -> bool {
+    entry.action == ActionKind::Stop.name()
+        && entry.state != ActionState::Succeeded
+        && context.fleet.promoter.facts().has_stored_stop(&entry.id)
+}
+
 fn row(context: &RequestContext, name: &str, entry: &AuditEntry) -> Row {
     let (tone, word) = match entry.state {
         ActionState::Succeeded => (GOOD, "done"),
@@ -116,21 +165,15 @@ fn row(context: &RequestContext, name: &str, entry: &AuditEntry) -> Row {
         text = phrase!("{} The overwritten data is in backup {}.", text, number);
     }
 
-    if entry.action == ActionKind::Stop.name() && tone == BAD {
-        let facts = context.fleet.facts();
+    if is_stop_stored(context, entry) {
+        text = text.words(" The stop was stored in other clusters, and applies once this one is reachable.");
+    } else if entry.action == ActionKind::Stop.name() && tone == BAD {
         text = text.words(if entry.state == ActionState::Unknown {
             " The cluster may not be stopped."
         } else {
             " The cluster is not stopped."
         });
-        text = text.words(
-            match facts.member(name).and_then(|member| facts.stop_due(member)) {
-                Some(_) => {
-                    " Other clusters store the stop, which takes effect when the cluster is reachable."
-                }
-                None => " Stop it again when ZooKeeper is reachable.",
-            },
-        );
+        text = text.words(" Stop it again when ZooKeeper is reachable.");
     }
     if entry.action == ActionKind::Resume.name() && tone == BAD && !context.is_chosen {
         let facts = context.fleet.facts();
@@ -170,4 +213,13 @@ fn warnings(entry: &AuditEntry) -> Vec<Phrase> {
         _ => None,
     };
     entry.lines().into_iter().filter_map(warning).collect()
+}
+
+/// Returns the notes of an action that name a command, such as that about the top-level znodes that stay.
+fn notes(entry: &AuditEntry) -> Vec<Phrase> {
+    let note = |line| match line {
+        Line::Note(text) if *text != *entry.result => Some(text),
+        _ => None,
+    };
+    entry.lines().into_iter().filter_map(note).collect()
 }

@@ -61,6 +61,8 @@ struct FormPage<'a> {
     consequences: Vec<&'static str>,
     /// The znodes that have changed since the last preview, which the user may choose to overwrite.
     busy: BTreeSet<ZnodePath>,
+    /// The address of the same rollback that also deletes the top-level znodes which this one keeps.
+    pruning: Option<String>,
     /// Whether any cluster would accept the action.
     is_possible: bool,
     command: String,
@@ -160,6 +162,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
             .and_then(|request| reindex_note(request, &draft.facts)),
         consequences: consequences(previews),
         busy: busy(draft, previews),
+        pruning: pruning(draft, previews),
         is_possible: !bound.is_empty() || !action.is_some_and(Action::takes_lock),
         command: request
             .as_ref()
@@ -196,6 +199,24 @@ fn frame(draft: &Draft, previews: &[Preview], title: &str) -> Frame {
     // A preview fetches by itself, and has its own warning.
     frame.git_failure.take_if(|_| draft.on_commit.is_none());
     frame
+}
+
+/// Returns the address of a rollback's form with `--prune-roots`, if that would delete more.
+fn pruning(draft: &Draft, previews: &[Preview]) -> Option<String> {
+    let mut plans = previews
+        .iter()
+        .filter_map(|preview| preview.plan()?.attempt().plan);
+    if draft.form != Form::Rollback || !plans.any(|plan| plan.orphans > 0) {
+        return None;
+    }
+    let value = |name| {
+        if name == "prune_roots" {
+            "true"
+        } else {
+            draft.field(name)
+        }
+    };
+    Some(address(&draft.address(), &INPUTS.map(|name| (name, value(name)))))
 }
 
 fn message(problem: &Problem) -> Phrase {

@@ -9,8 +9,8 @@ use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{
-    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, SourceFile, Text, Value,
-    ZnodePath, counted, decode, file_path, printable, utc,
+    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Problem, Properties, Revision, SourceFile, Text,
+    Value, ZnodePath, counted, decode, file_path, printable, utc,
 };
 use treekeeper_report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
@@ -23,7 +23,6 @@ use treekeeper_treefile::{self as treefile, FileTree};
 pub use super::blame_input::BlameInput;
 use treekeeper_engine::{RepositorySettings, RepositorySource};
 use treekeeper_git::{BlamedCommit, escape};
-use treekeeper_model::Problem;
 use treekeeper_session::ZkError;
 
 use super::value_history::{self, Definition, Definitions};
@@ -31,6 +30,9 @@ use super::znode_comparison::{ZnodeComparison, is_sealed};
 
 /// The most properties of a znode whose last change is looked up.
 const PROPERTIES_MAX: usize = 1_000;
+
+/// The properties that one tree file gives a znode, one by one, and all of them under `None`.
+type Values = Definitions<Option<Text>, BTreeMap<Text, Value>>;
 
 /// Returns where the znode or its property comes from, in the files of a source that names a commit.
 ///
@@ -79,9 +81,16 @@ pub(crate) fn blame(
         return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
     };
 
+    // A znode changes with each of its definitions, and with the files that its values are read from.
     let mut wanted = vec![(text_key.clone(), &origin)];
-    if input.blames_properties {
-        let properties = found.properties.iter().take(PROPERTIES_MAX);
+    if text_key.is_none() {
+        wanted.extend(overridden.iter().map(|origin| (None, origin)));
+        let is_wanted = |origin: &Origin| input.blames_properties || file_of_value(origin).is_some();
+        let properties = found
+            .properties
+            .iter()
+            .filter(|it| is_wanted(&it.origin))
+            .take(PROPERTIES_MAX);
         wanted.extend(properties.map(|it| (Some(it.key.clone()), &it.origin)));
     }
     let changes = last_changes(&wanted, path, rules, &revision, &mut repository)?;
@@ -110,6 +119,8 @@ pub(crate) fn blame(
             let key = Some(Text::from(property.key.as_str()));
             property.last_change = changes.get(&key).map(change_report);
         }
+    }
+    if text_key.is_none() {
         let distinct = BTreeMap::from_iter(
             changes
                 .into_values()
@@ -137,11 +148,12 @@ pub(crate) fn blame(
         place: place_of_value,
         others,
         last_change: change_report(&blamed),
+        is_change_of_file: false,
         property_text: property.as_ref().map(|(key, value)| both.text(key, value)),
     })))
 }
 
-/// Returns the last change of each wanted property, and of the znode itself for `None`. Git is asked for each file.
+/// Returns the last change of each wanted property, and of the whole znode for `None`. Git is asked for each file.
 fn last_changes(
     wanted: &[(Option<Text>, &Origin)],
     path: &ZnodePath,
@@ -149,16 +161,16 @@ fn last_changes(
     revision: &Revision,
     repository: &mut RepositorySource,
 ) -> Result<BTreeMap<Option<Text>, BlamedCommit>, Problem> {
-    let parse = |source| definitions(source, path, rules);
     let files = BTreeMap::from_iter(wanted.iter().map(|(_, it)| (&it.source.name, &it.source)));
+
     let mut changes = BTreeMap::new();
     for (name, source) in files {
         let own = wanted.iter().filter(|(_, origin)| origin.source.name == *name);
         let own = BTreeMap::from_iter(own.cloned());
-        let mut values = parse(Arc::clone(source));
+        let mut values = definitions(Arc::clone(source), path, rules);
         values.retain(|key, _| own.contains_key(key));
 
-        for (key, mut change) in value_history::last_changes(repository, revision, name, &values, parse)? {
+        for (key, mut change) in across_moves(name, values, path, rules, revision, repository)? {
             // A value that is read from a file also changes with that file.
             if key.is_some()
                 && let Some(file) = file_of_value(own[&key])
@@ -166,38 +178,87 @@ fn last_changes(
                 let of_file = repository.last_change(revision, &file)?;
                 change = later(change, of_file, repository)?;
             }
+            if let Some(of_other_file) = changes.remove(&key) {
+                change = later(of_other_file, change, repository)?;
+            }
             changes.insert(key, change);
         }
     }
     Ok(changes)
 }
 
-/// Returns the properties that one tree file gives a znode. The key `None` is the znode itself, with its type.
-fn definitions(
-    source: Arc<SourceFile>,
+/// Returns the last changes of a file's values. A commit that has only moved them there is none.
+fn across_moves(
+    file: &str,
+    values: Values,
     path: &ZnodePath,
     rules: &Rules,
-) -> Definitions<Option<Text>, Option<Value>> {
+    revision: &Revision,
+    repository: &mut RepositorySource,
+) -> Result<BTreeMap<Option<Text>, BlamedCommit>, Problem> {
+    let parse = |source| definitions(source, path, rules);
+    let mut changes = BTreeMap::new();
+
+    // Each search begins at the parent of an earlier result, so the history bounds this loop.
+    let mut searches = vec![(revision.clone(), file.to_owned(), values)];
+    while let Some((revision, file, values)) = searches.pop() {
+        let mut added = BTreeMap::<Revision, Vec<_>>::new();
+        for (key, change) in value_history::last_changes(repository, &revision, &file, &values, parse)? {
+            if let Some(parent) = &change.commit.parent
+                && change.is_first
+            {
+                added.entry(parent.clone()).or_default().push(key.clone());
+            }
+            changes.insert(key, change.commit);
+        }
+
+        for (parent, keys) in added {
+            let files = repository
+                .read(&parent)
+                .map(|(files, _)| files)
+                .unwrap_or_default();
+            for source in files.into_iter().filter(|source| source.name != file) {
+                let name = source.name.clone();
+                let mut earlier = parse(Arc::new(source));
+                earlier.retain(|key, it| keys.contains(key) && it.value == values[key].value);
+                if !earlier.is_empty() {
+                    searches.push((parent.clone(), name, earlier));
+                }
+            }
+        }
+    }
+    Ok(changes)
+}
+
+/// Returns the properties that one tree file gives a znode. The key `None` is the znode, with all of them.
+fn definitions(source: Arc<SourceFile>, path: &ZnodePath, rules: &Rules) -> Values {
     let file = treefile::parse_with(source, &rules.parse_limits, &rules.files).0;
     let Some(found) = layer::origins(&[file], rules, path) else {
         return Definitions::new();
     };
-    let definition = |origin: &Origin, value| Definition {
-        line: origin.line(),
-        value,
-        may_span_lines: false,
-    };
 
     let mut all = Definitions::new();
-    let mut node = definition(&found.nodes[0], None);
+    let mut whole = BTreeMap::new();
     for property in found.properties {
-        let own = definition(&property.origin, Some(property.value));
-        if own.line == node.line {
-            node.value.clone_from(&own.value);
-        }
-        all.insert(Some(property.key), own);
+        let origin = &property.origin;
+        let definition = Definition {
+            line: origin.line(),
+            value: BTreeMap::from([(property.key.clone(), property.value)]),
+            has_more_lines: origin.source.bytes[origin.span()]
+                .trim_ascii_end()
+                .contains(&b'\n'),
+        };
+        whole.extend(definition.value.clone());
+        all.insert(Some(property.key), definition);
     }
-    all.insert(None, node);
+    all.insert(
+        None,
+        Definition {
+            line: found.nodes[0].line(),
+            value: whole,
+            has_more_lines: true,
+        },
+    );
     all
 }
 
@@ -293,7 +354,7 @@ fn place_in_mount(
         let wanted = parse(Arc::new(repository.mounted_file(revision, &mount.from)?));
         let mut changes = value_history::last_changes(repository, revision, &mount.from, &wanted, parse)?;
         if let Some(change) = changes.remove(rest) {
-            return Ok((mount.from.clone(), wanted[rest].line, change));
+            return Ok((mount.from.clone(), wanted[rest].line, change.commit));
         }
         return Ok((
             mount.from.clone(),
@@ -344,7 +405,7 @@ fn leaf_definition<'a>(
     let definition = Definition {
         line: source.readable().line_at(leaf.at.start),
         value: own.map(|leaf| leaf.text.clone()),
-        may_span_lines: true,
+        has_more_lines: own.is_some_and(|leaf| leaf.text.contains('\n')),
     };
     Definitions::from([(path, definition)])
 }
@@ -405,6 +466,7 @@ fn of_mount(
         place,
         others: Vec::new(),
         last_change: change_report(&blamed),
+        is_change_of_file: mount.layout != Layout::Leaves,
         property_text: None,
     })))
 }

@@ -20,8 +20,15 @@ pub(super) type Definitions<K, V> = BTreeMap<K, Definition<V>>;
 pub(super) struct Definition<V> {
     pub line: usize,
     pub value: V,
-    /// Whether other lines can change the value, as in a block of YAML.
-    pub may_span_lines: bool,
+    /// Whether the value has further lines, whose changes and removals git would not report.
+    pub has_more_lines: bool,
+}
+
+/// The last change of a value within its file.
+pub(super) struct LastChange {
+    pub commit: BlamedCommit,
+    /// Whether the file had no definitions before it, so that another file may have had them.
+    pub is_first: bool,
 }
 
 /// A value in an earlier version of its file.
@@ -31,7 +38,9 @@ enum EarlierValue {
         line: usize,
     },
     Different,
-    /// The file had another name, or too many versions were read.
+    /// The file had no definitions, or another name.
+    Absent,
+    /// Too many versions were read.
     Unknown,
 }
 
@@ -42,19 +51,23 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
     file: &str,
     wanted: &Definitions<K, V>,
     parse: impl Fn(Arc<SourceFile>) -> Definitions<K, V>,
-) -> Result<BTreeMap<K, BlamedCommit>, Problem> {
-    let mut versions = BTreeMap::<Revision, Option<Definitions<K, V>>>::new();
+) -> Result<BTreeMap<K, LastChange>, Problem> {
+    let mut versions = BTreeMap::<Revision, Definitions<K, V>>::new();
     let mut compare = |repository: &mut RepositorySource, commit: &Revision, key: &K| {
         if versions.len() < VERSIONS_MAX && !versions.contains_key(commit) {
             let source = repository.mounted_file(commit, file).ok();
             let source = source.filter(|source| !source.bytes.is_empty());
-            versions.insert(commit.clone(), source.map(|source| parse(Arc::new(source))));
+            versions.insert(
+                commit.clone(),
+                source.map(|source| parse(Arc::new(source))).unwrap_or_default(),
+            );
         }
-        let Some(Some(definitions)) = versions.get(commit) else {
+        let Some(definitions) = versions.get(commit) else {
             return EarlierValue::Unknown;
         };
         match definitions.get(key) {
             Some(earlier) if earlier.value == wanted[key].value => EarlierValue::Same { line: earlier.line },
+            None if definitions.is_empty() => EarlierValue::Absent,
             _ => EarlierValue::Different,
         }
     };
@@ -65,25 +78,54 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
     while let Some((revision, keys)) = pending.pop_first() {
         let lines = keys.iter().map(|(_, line)| *line).collect();
         let by_line = repository.blame_lines(&revision, file, &lines)?;
+
         for (key, line) in keys {
             let mut change = by_line[&line].clone();
-            if wanted[key].may_span_lines
-                && compare(repository, &change.commit, key) == EarlierValue::Different
+            if wanted[key].has_more_lines
+                || compare(repository, &change.commit, key) == EarlierValue::Different
             {
-                change = BlamedCommit {
-                    line,
-                    ..repository.last_change(&revision, file)?
-                };
+                change = last_of_file(repository, file, &revision, &mut |repository, commit| {
+                    compare(repository, commit, key)
+                })?
+                .map_or(change, |of_file| BlamedCommit { line, ..of_file });
             }
 
-            if let Some(parent) = &change.parent
-                && let EarlierValue::Same { line } = compare(repository, parent, key)
-            {
-                pending.entry(parent.clone()).or_default().push((key, line));
+            let earlier = change
+                .parent
+                .clone()
+                .map(|parent| (compare(repository, &parent, key), parent));
+            if let Some((EarlierValue::Same { line }, parent)) = earlier {
+                pending.entry(parent).or_default().push((key, line));
             } else {
-                changes.insert(key.clone(), change);
+                let is_first = matches!(earlier, Some((EarlierValue::Absent, _)));
+                changes.insert(
+                    key.clone(),
+                    LastChange {
+                        commit: change,
+                        is_first,
+                    },
+                );
             }
         }
     }
     Ok(changes)
+}
+
+/// Returns the last commit of a file whose parent has another value; `None` if too many versions would be read.
+fn last_of_file(
+    repository: &mut RepositorySource,
+    file: &str,
+    revision: &Revision,
+    compare: &mut impl FnMut(&mut RepositorySource, &Revision) -> EarlierValue,
+) -> Result<Option<BlamedCommit>, Problem> {
+    let mut change = repository.last_change(revision, file)?;
+    // Each step reads another version, of which `compare` has a bound.
+    while let Some(parent) = change.parent.clone() {
+        match compare(repository, &parent) {
+            EarlierValue::Same { .. } => change = repository.last_change(&parent, file)?,
+            EarlierValue::Different | EarlierValue::Absent => break,
+            EarlierValue::Unknown => return Ok(None),
+        }
+    }
+    Ok(Some(change))
 }

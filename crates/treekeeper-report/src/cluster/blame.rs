@@ -139,6 +139,9 @@ pub struct DefinedReport {
     #[serde(skip)]
     pub besides: Vec<PropertyReport>,
     pub last_change: ChangeReport,
+    /// Whether that is the last change of a whole mounted file, and not of one value.
+    #[serde(skip)]
+    pub is_change_of_file: bool,
     /// The deployment that introduced the line.
     pub deployed: Option<DeployedReport>,
     pub live: LiveWord,

@@ -87,6 +87,7 @@ struct Files {
     differs: bool,
     place: String,
     change: Option<(String, String, String, String)>,
+    is_change_of_file: bool,
     /// The deployed commit, with its deployer and time.
     deployed: Option<(String, String, String)>,
     rows: Vec<Pair>,
@@ -290,6 +291,7 @@ async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
         differs: false,
         place: String::new(),
         change: None,
+        is_change_of_file: false,
         deployed: None,
         rows: Vec::new(),
         text: Vec::new(),
@@ -372,6 +374,7 @@ fn defined(found: &DefinedReport) -> Files {
         },
         differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),
+        is_change_of_file: found.is_change_of_file,
         change: Some((
             short_version(change.commit.as_str()),
             change.subject.clone(),

@@ -1,10 +1,12 @@
 //! The late application of a fleet-wide stop to a cluster that was unreachable when the stop was requested.
 
+use std::slice;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use treekeeper_model::Problem;
-use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::fleet_stop::{FleetStop, WITNESSES_MAX};
+use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{Command, Ending};
@@ -13,7 +15,7 @@ use super::connection::Connection;
 use super::membership::Membership;
 use super::runtime::Runtime;
 use super::service::{Cancel, Service};
-use super::store::{pauses, records};
+use super::store::{audit, pauses, records};
 use crate::admission::StopResult;
 
 /// The most clusters that [`poll`] connects to, since all clusters of a large fleet may return at once.
@@ -69,8 +71,9 @@ pub(super) async fn apply<S: Service>(
         .acting(&request, None)
         .intervene(connection, Command::Stop { reason: Some(reason) }, cancel)
         .await;
+    let conclusion = Conclusion::of_intervention(&ending, &[]);
     if !matches!(ending, Ending::Stopped { .. }) {
-        let why = Conclusion::of_intervention(&ending, &[]).result;
+        let why = conclusion.result;
         return Err(Problem::error(format!(
             "cannot apply the stop that was requested for several clusters: {why}"
         )));
@@ -81,7 +84,29 @@ pub(super) async fn apply<S: Service>(
         clusters: vec![cluster.to_owned()],
         ..stop.clone()
     };
-    pauses::update(connection.session(), |stored| stored.with_stop(applied.clone()))
-        .await
-        .map(|_| StopResult::Applied)
+    pauses::update(connection.session(), |stored| stored.with_stop(applied.clone())).await?;
+
+    let entry = AuditEntry::of(&stop.id, stop.at, &request).concluded(&conclusion, service.runtime().time());
+    audit::record_or_warn(connection.session(), &entry, "a stored stop").await;
+    Ok(StopResult::Applied)
+}
+
+/// Notes in a few other clusters that this one has taken a stop, so that it is not reported as due in the next outage.
+pub(super) async fn note_taken<S: Service>(
+    service: &S,
+    Membership { name, promoter, .. }: &Membership,
+    stop: &FleetStop,
+) {
+    let mut others = promoter.facts().members;
+    others.retain(|it| it.name != *name && it.unavailable.is_none());
+    let notes = others.iter().take(WITNESSES_MAX).map(async |other| {
+        if let Ok(connection) = service.connect_to(&other.name).await {
+            let note = pauses::update(connection.session(), |stored| {
+                stored.with_stop_taken(&stop.id, slice::from_ref(name))
+            });
+            service.runtime().within(ANSWER_MAX, note).await;
+            connection.close().await;
+        }
+    });
+    join_all(notes).await;
 }

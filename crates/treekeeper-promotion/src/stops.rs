@@ -18,7 +18,18 @@ impl Facts {
         let records = all.filter(|it| it.names(&member.name));
 
         let mut stops = records.clone().filter(|it| !it.is_lifted && it.is_after(own));
-        stops.find(|stop| !records.clone().any(|other| other.supersedes(stop)))
+        let is_taken = |stop: &FleetStop| {
+            let mut copies = records.clone().filter(|it| it.id == stop.id);
+            member.stops.is_none() && copies.any(|it| it.taken_by.contains(&member.name))
+        };
+        stops.find(|stop| !is_taken(stop) && !records.clone().any(|other| other.supersedes(stop)))
+    }
+
+    /// Returns whether a cluster stores the stop of this id, or has stored it.
+    pub fn has_stored_stop(&self, id: &str) -> bool {
+        let records = self.members.iter().flat_map(Member::known_stops);
+        let mut ids = records.flat_map(|it| it.replaced.iter().flatten().chain([&it.id]));
+        ids.any(|it| it == id)
     }
 
     /// Returns the wait of a cluster for which another cluster may store a stop that cannot be read.

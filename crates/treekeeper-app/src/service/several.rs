@@ -4,13 +4,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::rollback::Target;
 use treekeeper_engine as engine;
 use treekeeper_model::Problem;
-use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::fleet_stop::{FleetStop, WITNESSES_MAX};
+use treekeeper_model::pauses::Pauses;
 use treekeeper_promotion::{Facts, Member};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::ActionState;
@@ -27,6 +31,9 @@ use crate::settings::fleet_settings::FleetSettings;
 
 /// The maximum number of concurrent rollbacks in a command. Each holds a whole tree in memory.
 const ROLLBACKS_MAX: usize = 8;
+
+/// How long the result of a stop may wait for the note of who has taken it.
+const NOTE_MAX: Duration = Duration::from_secs(1);
 
 /// One action on several clusters. Its report can be read while it runs.
 pub struct FleetAction {
@@ -127,7 +134,7 @@ impl FleetAction {
         let is_stop = self.request.action == Action::Stop;
         // A stop or a resume is stored in every cluster, in case a target is unreachable.
         let record = (is_stop || matches!(self.request.action, Action::Resume(_))).then(|| FleetStop {
-            id: audit::new_id(),
+            id: self.id.clone(),
             at: Timestamp::now(),
             by: self.request.by.clone(),
             reason: self.request.reason.clone(),
@@ -142,7 +149,7 @@ impl FleetAction {
             let store = async {
                 if let (Some(record), Ok(service)) = (&record, service)
                     && cancel
-                        .run_until_cancelled(service.store(record))
+                        .run_until_cancelled(service.update_pauses(|stored| stored.with_stop(record.clone())))
                         .await
                         .is_some_and(|stored| stored.is_ok())
                 {
@@ -167,6 +174,28 @@ impl FleetAction {
         };
         stream::iter(&fleet)
             .for_each_concurrent(limit, |it| Box::pin(visit(it)))
+            .await;
+        if is_stop && self.report().stored_in > 1 {
+            cancel
+                .run_until_cancelled(timeout(NOTE_MAX, self.note_taken(&fleet)))
+                .await;
+        }
+    }
+
+    /// Notes in a few clusters which ones have taken the stop, so that it is not reported as due while one is down.
+    async fn note_taken(&self, fleet: &[Participant]) {
+        let outcomes = self.report().clusters.clone().into_iter();
+        let (taken, missed): (Vec<_>, Vec<_>) =
+            outcomes.partition(|it| it.action.state == ActionState::Succeeded);
+        let taken: Vec<String> = taken.into_iter().map(|it| it.name).collect();
+
+        let reached = fleet
+            .iter()
+            .filter(|(name, _)| missed.iter().all(|it| it.name != *name));
+        let witnesses = reached
+            .filter_map(|(_, service)| service.as_ref().ok())
+            .take(WITNESSES_MAX);
+        join_all(witnesses.map(|it| it.update_pauses(|stored| stored.with_stop_taken(&self.id, &taken))))
             .await;
     }
 
@@ -275,9 +304,9 @@ impl ClusterService {
         self
     }
 
-    async fn store(&self, record: &FleetStop) -> Result<(), Problem> {
+    async fn update_pauses(&self, change: impl Fn(&Pauses) -> Pauses) -> Result<(), Problem> {
         let session = Session::open(&with_short_connect_timeout(self.connection.clone())).await?;
-        let stored = pause::update(&session, |stored| stored.with_stop(record.clone())).await;
+        let stored = pause::update(&session, change).await;
         session.close().await;
         stored.map(drop)
     }

@@ -11,7 +11,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::process::{CancelOf, ConnectionOf, Process};
 use super::{Daemon, Notice};
-use crate::admission::Trigger;
+use crate::admission::{StopResult, Trigger};
 use crate::membership::Membership;
 use crate::runtime::Runtime;
 use crate::signal::Receiver;
@@ -186,19 +186,19 @@ impl<P: Process> Daemon<P> {
         if self.reconciler.role() != Some(Role::Leader) {
             return Ok(());
         }
-        let Some(Membership { name, promoter, .. }) = &self.membership else {
+        let Some(membership @ Membership { name, promoter, .. }) = &self.membership else {
             return Ok(());
         };
 
-        match promoter
-            .about(name, |facts, member| facts.stop_due(member).cloned())
-            .flatten()
+        let due = promoter.about(name, |facts, member| facts.stop_due(member).cloned());
+        if let Some(stop) = due.flatten()
+            && Box::pin(fleet_stop::apply(&self.service, name, &stop, connection, cancel)).await?
+                == StopResult::Applied
         {
-            Some(stop) => Box::pin(fleet_stop::apply(&self.service, name, &stop, connection, cancel))
-                .await
-                .map(drop),
-            None => Ok(()),
+            let note = Box::pin(fleet_stop::note_taken(&self.service, membership, &stop));
+            self.runtime.until_cancelled(cancel, note).await;
         }
+        Ok(())
     }
 
     /// Requests a fetch after this or another replica has received a webhook.

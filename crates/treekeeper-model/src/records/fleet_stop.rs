@@ -13,6 +13,9 @@ use crate::{Reason, printable, utc};
 /// How many replaced records are remembered. A cluster that has missed more can cause a needless stop, but lose none.
 const REPLACED_MAX: usize = 32;
 
+/// In how many clusters [`FleetStop::taken_by`] is noted. Each costs a session, and one readable note is enough.
+pub const WITNESSES_MAX: usize = 3;
+
 /// A stop or resume of several clusters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FleetStop {

@@ -322,6 +322,17 @@ impl Pauses {
         }
     }
 
+    /// Returns the pauses with a note that these clusters have taken the stop of this id.
+    pub fn with_stop_taken(&self, id: &str, clusters: &[String]) -> Pauses {
+        let mut pauses = self.clone();
+        for stop in pauses.stops.iter_mut().filter(|stop| stop.id == id) {
+            stop.taken_by.extend_from_slice(clusters);
+            stop.taken_by.sort();
+            stop.taken_by.dedup();
+        }
+        pauses
+    }
+
     /// Returns the bytes of the paths whose self-healing is paused, or was.
     pub fn path_bytes(&self) -> usize {
         self.pauses.iter().map(|it| it.path().as_str().len()).sum()

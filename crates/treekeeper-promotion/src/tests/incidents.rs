@@ -111,6 +111,7 @@ fn due_stop(story: &str) -> Option<String> {
             is_lifted: id.starts_with('R'),
             clusters: vec!["prod-1".to_owned()],
             replaced: None,
+            taken_by: Vec::new(),
         };
         for place in places.bytes().map(|digit| usize::from(digit - b'0')) {
             stored[place] = stored[place].with_stop(record.clone());

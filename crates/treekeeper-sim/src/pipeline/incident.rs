@@ -31,6 +31,7 @@ pub(super) async fn stop_stage(fleet: &Rc<Fleet>, is_lifted: bool) -> Option<()>
         is_lifted,
         clusters: targets.iter().map(|it| format!("cluster-{it}")).collect(),
         replaced: None,
+        taken_by: Vec::new(),
     };
     for &cluster in &targets {
         let is_running = !fleet.clusters[cluster]

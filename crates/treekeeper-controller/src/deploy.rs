@@ -8,7 +8,7 @@ use treekeeper_status::Attempt;
 use treekeeper_status::observation::{DaemonPresence, Records};
 use treekeeper_sync::action::Deployer;
 use treekeeper_sync::gate::Blocker;
-use treekeeper_sync::operation::{Mode, Outcome, Receipt};
+use treekeeper_sync::operation::{Mode, Outcome, Receipt, Watcher};
 use treekeeper_sync::remedies::{self, Command};
 
 use super::admit::{Admitted, admit};
@@ -113,7 +113,12 @@ pub async fn sync<S: Service>(
 
     // 5. The health watch gives the verdict. An operator's sync begins it here, and rolls back a refused commit at once;
     // the daemon's watcher or the waiting command takes all further steps with `Watch::step`.
-    receipt.needs_watch = *trigger == Trigger::Command && needs_watch(request, &receipt, &records, &rules);
+    if *trigger == Trigger::Command && needs_verdict(request, &receipt, &records, &rules) {
+        receipt.watcher = Some(match records.daemon {
+            DaemonPresence::Running => Watcher::Daemon,
+            _ => Watcher::Command,
+        });
+    }
     if !trigger.is_poll()
         && let Some(watch) = Watch::of(service, &CheckTimer::default(), run.cancel)
     {
@@ -152,9 +157,9 @@ async fn drive<S: Service>(
     receipt
 }
 
-/// Returns whether a command has to give the verdict on its commit.
-fn needs_watch(request: &SyncRequest, receipt: &Receipt, records: &Records, rules: &ServiceRules) -> bool {
-    if request.mode != Mode::Apply || records.daemon == DaemonPresence::Running {
+/// Returns whether the commit of a sync still needs a verdict.
+fn needs_verdict(request: &SyncRequest, receipt: &Receipt, records: &Records, rules: &ServiceRules) -> bool {
+    if request.mode != Mode::Apply {
         return false;
     }
 

@@ -55,7 +55,7 @@ pub use types::hooks::{ApprovalRequest, FollowUpRules, Hook};
 pub use types::known::KnownCommits;
 pub use types::lineage::{AclLineage, LineageQuery};
 pub use types::options::{CommitChoice, Context, Edit, EditOptions, HeldDrift, Mode, Restore, SyncOptions};
-pub use types::outcome::{Event, FETCH_OVERDUE, FollowUp, FollowUpEnd, Outcome, Receipt};
+pub use types::outcome::{Event, FETCH_OVERDUE, FollowUp, FollowUpEnd, Outcome, Receipt, Watcher};
 pub use types::refusal::{CheckOutcome, Refusal};
 pub use types::restricted::Restricted;
 pub use types::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChecks, Preview, Writes};

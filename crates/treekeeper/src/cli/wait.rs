@@ -13,7 +13,7 @@ use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::hint::{Invocation, Scope};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
-use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp, Watcher};
 use treekeeper_sync::remedies::Command;
 
 use super::client::perform;
@@ -92,13 +92,20 @@ impl WaitArgs {
         performed: &ActionResult,
         command: Command,
     ) -> Result<Exit, Problem> {
-        let needs_watch = performed.receipt().is_some_and(|receipt| receipt.needs_watch);
-        if self.no_wait || !(needs_watch || self.is_requested()) {
+        let watcher = performed.receipt().and_then(|receipt| receipt.watcher);
+        if self.no_wait || !(watcher == Some(Watcher::Command) || self.is_requested()) {
             let exit = print_performed(global, performed, JsonReceipt::Print)?;
-            if needs_watch && exit == Exit::Done && !global.quiet {
-                say::lines(&[Line::Note(
-                    "The commit has no verdict until a sync or a daemon watches it.".into(),
-                )]);
+            if let Some(watcher) = watcher
+                && exit == Exit::Done
+                && !global.quiet
+            {
+                let note = match watcher {
+                    Watcher::Command => "The commit has no verdict until a sync or a daemon watches it.",
+                    Watcher::Daemon => {
+                        "The commit has no verdict yet: the daemon gives it. To wait for it, add `--wait`."
+                    }
+                };
+                say::lines(&[Line::Note(note.into())]);
             }
             return Ok(exit);
         }

@@ -18,6 +18,14 @@ use super::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChe
 use crate::gate::Blocker;
 use crate::operation::{Backup, LockHeld, Stale};
 
+/// Who gives the verdict on a deployment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Watcher {
+    /// The command that has synced, because no daemon runs.
+    Command,
+    Daemon,
+}
+
 /// The time after which a running fetch is reported, since its timeout can take minutes.
 pub const FETCH_OVERDUE: Duration = Duration::from_secs(15);
 
@@ -156,8 +164,8 @@ pub struct Receipt {
     pub generation: Option<u64>,
     /// Whether health verdicts apply to the cluster.
     pub has_verdicts: bool,
-    /// Whether the command must go on to watch the deployment, because no daemon does.
-    pub needs_watch: bool,
+    /// Who has to give the verdict on a command's commit, if it still needs one.
+    pub watcher: Option<Watcher>,
     /// The highest generation that this machine had seen when the operation began.
     pub known_generation: u64,
     /// Whether the caller reports a restore of ZooKeeper by itself, so that the receipt needs no warning of it.

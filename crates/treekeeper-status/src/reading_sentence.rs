@@ -74,7 +74,7 @@ pub(super) fn reading_sentence(cluster: &ClusterReading, convergence: &HostConve
 #[cfg(test)]
 mod tests {
     use treekeeper_model::cluster::{Host, HostsNode};
-    use treekeeper_model::{DataVersion, Observed, Text};
+    use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
 
     use super::*;
     use crate::observation::ReadingWithRecords;

@@ -83,15 +83,24 @@ impl Pattern {
 
     /// Returns the hit in a znode, if there is one.
     fn hit(&self, shown: ShownData<'_>) -> Option<Hit> {
+        let mut other_properties = Vec::new();
         let (property, lines) = match shown.text() {
             Some(text) => (None, self.lines(text)),
-            None => self.in_properties(shown),
+            None => {
+                let found = shown
+                    .properties()
+                    .into_iter()
+                    .filter(|(_, line)| self.is_in(line));
+                other_properties.extend(found.skip(1).map(|(_, line)| self.excerpt(&line)));
+                self.in_properties(shown)
+            }
         };
         let property = property.or_else(|| Some(lines.first()?.text.clone()));
         let is_found = property.is_some() || shown.path.as_str().to_lowercase().contains(&self.lowercase);
         is_found.then(|| Hit {
             path: shown.path.as_str().to_owned(),
             property,
+            other_properties,
             line_count: lines.len(),
             lines: lines.into_iter().take(LINES_MAX).collect(),
         })

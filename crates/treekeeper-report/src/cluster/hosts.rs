@@ -150,13 +150,27 @@ impl HostsReport {
     }
 }
 
+/// Returns why a host has not deployed the commit of a stopped cluster, which a restarted agent no longer reports.
+fn earlier_error(name: &str, known: Option<&RosterEntry>, cluster: &ClusterReading) -> Option<String> {
+    let stop = cluster.stop_note().filter(|stop| stop.is_failure)?;
+    if stop.by == name {
+        return stop.reason.as_ref().map(|reason| printable(reason).into_owned());
+    }
+    let last = known?.last_deploy.as_ref()?;
+    let has_failed =
+        !last.has_succeeded && known?.deploying.is_none() && cluster.deployed()?.as_str() == last.commit;
+    has_failed.then(|| format!("its deploy of {:.12} did not succeed", last.commit))
+}
+
 impl HostRow {
     fn of(host: &Host, known: Option<&RosterEntry>, cluster: &ClusterReading) -> HostRow {
         let state = HostState::of(host, cluster);
         HostRow {
             role: host.role.clone(),
             version: host.known_version().map(ToString::to_string),
-            error: host.error_with_output(),
+            error: host
+                .error_with_output()
+                .or_else(|| earlier_error(&host.name, known, cluster)),
             repair_error: host.truncated_repair_error(),
             ..HostRow::remembered(&host.name, known, state)
         }

@@ -76,6 +76,9 @@ pub struct Hit {
     pub path: String,
     /// The first property or line that contains the text, secrets masked; none if only the path contains it.
     pub property: Option<String>,
+    /// The other properties that contain the text.
+    #[serde(skip)]
+    pub other_properties: Vec<String>,
     /// The first lines that contain the text, if the value has several.
     pub lines: Vec<HitLine>,
     /// The number of all such lines.

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::SpanKind;
 
 use super::{Event, Message, News};
 use crate::reply::SCHEMA;
@@ -46,7 +47,11 @@ impl<'a> Notification<'a> {
 
 /// Formats an event for a chat, and escapes it: in Slack's markup, `<` starts links and mentions of everybody.
 pub fn chat_text(news: &News, cluster: &str) -> String {
-    let text = format!("{cluster}: {}", news.text);
+    // Slack has no escape for its own markup, and only our commands may look like code.
+    let plain = news.phrase().replacing(|text, kind| {
+        (*kind == SpanKind::Words).then(|| text.replace('`', "'").replace('*', "\u{2217}").into())
+    });
+    let text = format!("{cluster}: {plain}");
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")

@@ -267,6 +267,21 @@ impl MaskedPlan {
         }
     }
 
+    /// Returns a comparison in which each changed znode goes from its data in git to its live data.
+    #[must_use]
+    pub fn as_drift(&self) -> MaskedPlan {
+        let mut plan = Plan::clone(&self.plan);
+        for change in &mut plan.changes {
+            if let Change::Set { data, old, .. } = change {
+                std::mem::swap(data, old);
+            }
+        }
+        MaskedPlan {
+            plan: Arc::new(plan),
+            ..self.clone()
+        }
+    }
+
     /// Returns the last write of a change's znode, if the plan shows drift.
     pub fn last_write(&self, change: &ListedChange<'_>) -> Option<LastWrite> {
         *self.options().last_writes.get(change.place)?

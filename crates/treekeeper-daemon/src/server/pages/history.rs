@@ -120,6 +120,10 @@ pub(crate) async fn deployment(
     let stored =
         Revision::parse(&known.commit).and_then(|commit| status.reading()?.ledger()?.verdict(&commit));
 
+    let live = status
+        .failed_tree()
+        .filter(|it| it.commit.as_str() == known.commit);
+
     // Plan the rollback, and hide its button if no override would get it accepted.
     // The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
@@ -141,7 +145,9 @@ pub(crate) async fn deployment(
             ),
             row,
             changes: Changes::of(plan, params.on(&page)),
-            reason: stored.and_then(|verdict| verdict.reason.clone()),
+            reason: stored
+                .and_then(|verdict| verdict.reason.clone())
+                .or(live.map(|it| it.reason().into())),
             notes: notes(known, plan),
             backup: (
                 known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),

@@ -183,7 +183,10 @@ async fn page(
         plan.attempt().commit.as_ref().map_or("", Revision::as_str),
     )
     .await;
-    let outline = Outline::of(plan, places, part);
+    let mut outline = Outline::of(plan, places, part);
+    if is_drift {
+        outline.changes = Changes::of(&plan.as_drift(), part).written(places);
+    }
     let button = if is_drift {
         None
     } else {

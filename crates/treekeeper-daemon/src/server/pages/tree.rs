@@ -11,6 +11,7 @@ use serde::Deserialize;
 use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_controller::znode_path::live_path;
+use treekeeper_model::problem::{Kind, Problem};
 use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
 use treekeeper_plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_report::blame::{
@@ -127,7 +128,9 @@ pub(crate) async fn tree(
     let (level, znode) = tokio::join!(level, read(&context, ClusterQuery::Znode(path.clone())));
     let (level, znode) = match (level.as_deref(), znode.as_deref()) {
         (Ok(Answer::Level(level)), Ok(Answer::Znode(znode))) => (level, znode),
-        (Err(problem), _) | (_, Err(problem)) => return answer::problem(problem),
+        (Err(problem), _) | (_, Err(problem)) => {
+            return answer::problem(&explained(&context, &path, problem).await);
+        }
         _ => unreachable!("a znode answers a question about one"),
     };
 
@@ -157,6 +160,27 @@ pub(crate) async fn tree(
         }
     }
     show(StatusCode::OK, &page)
+}
+
+/// Adds to the error for a missing znode that git defines it.
+async fn explained(context: &RequestContext, path: &ZnodePath, problem: &Problem) -> Problem {
+    if problem.kind != Kind::Absent {
+        return problem.clone();
+    }
+    match read_optional(context, ClusterQuery::Definition(path.clone()))
+        .await
+        .as_deref()
+    {
+        Some(Answer::Blame(BlameReport::Defined(found))) => {
+            let message = format!(
+                "{} does not exist, but the deployed commit defines it in {}",
+                printable(path.as_str()),
+                printable(&found.place.file)
+            );
+            Problem::absent(message).with_hint("`treekeeper diff` shows the drift and how to revert it")
+        }
+        _ => problem.clone(),
+    }
 }
 
 /// Assembles the page of a znode, without the side tree and the values of its children.

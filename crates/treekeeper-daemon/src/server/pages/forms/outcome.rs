@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
-use treekeeper_model::{CommandLine, NAMED_BRIEF_MAX, Phrase, phrase};
+use treekeeper_model::{CommandLine, NAMED_BRIEF_MAX, NAMED_MAX, Phrase, counted, listed, phrase};
 use treekeeper_report::Line;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::ActionState;

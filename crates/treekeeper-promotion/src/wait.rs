@@ -53,7 +53,8 @@ impl Wait {
                 Phrase::clusters(names)
             ),
             Wait::UnreadStops { cluster, why } => phrase!(
-                "cannot determine whether {} stores a stop for this cluster: the pauses there are unreadable ({})",
+                "cannot determine whether {} stores a stop for this cluster: the pauses there are \
+                 unreadable ({})",
                 Phrase::clusters(&[cluster]),
                 why
             ),

@@ -7,7 +7,7 @@ use treekeeper_promotion::Wait;
 use crate::observation::DaemonPresence;
 use crate::reading_sentence::reading_sentence;
 use crate::table::{Lead, layout};
-use crate::{Cause, ClusterStatus, Condition, Kind, State, StatusRow, Topic};
+use crate::{Cause, ClusterStatus, Condition, Kind, State, StatusRow};
 
 /// The headline of a cluster whose only problem is the git credential.
 const CREDENTIAL_HIDES_COMMITS: &str =
@@ -23,20 +23,6 @@ pub struct Headline {
 }
 
 impl ClusterStatus {
-    /// Returns the status in one sentence.
-    pub fn sentence(&self) -> Phrase {
-        let rows = self.rows();
-        match rows.cause() {
-            Some(cause) if !rows.headline.has_cause && cause.topic != Topic::Reading => phrase!(
-                "{}: {}",
-                rows.headline.sentence.without_ending(&['.']),
-                cause.text
-            )
-            .with_full_stop(),
-            _ => rows.headline.sentence,
-        }
-    }
-
     /// Returns the condition that the first line is about.
     pub fn subject(&self) -> Option<&Condition> {
         let first_of = |kinds: &[Kind]| kinds.iter().find_map(|kind| self.find(*kind));

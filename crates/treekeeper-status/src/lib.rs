@@ -24,6 +24,7 @@ pub mod owed;
 mod parts;
 pub mod reading;
 mod reading_sentence;
+mod row;
 mod rows;
 mod table;
 
@@ -38,7 +39,8 @@ pub use holds::HoldRow;
 pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, Source, StageFacts, StatusInputs};
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
-pub use rows::{DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRow, StatusRows, Topic};
+pub use row::{StatusRow, Topic};
+pub use rows::{DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRows};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;

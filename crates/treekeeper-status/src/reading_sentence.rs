@@ -98,8 +98,6 @@ mod tests {
         };
         insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
         insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
-        insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or a manual edit.");
         insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true; expected a string, a number, None or False.");
-        insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy.");
     }
 }

@@ -7,13 +7,13 @@ use jiff::SignedDuration;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, listed, phrase};
 use treekeeper_promotion::VerdictState;
-use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 
 use crate::condition::NextCommit;
 use crate::headline::Headline;
 use crate::observation::DaemonPresence;
 use crate::outcome::blockers::reasons;
+use crate::row::{StatusRow, Topic};
 use crate::table::layout;
 use crate::{ClusterStatus, Condition, Kind, next};
 
@@ -37,58 +37,10 @@ pub struct StatusRows {
     pub rows: Vec<StatusRow>,
 }
 
-/// One fact on a screen.
-pub struct StatusRow {
-    pub topic: Topic,
-    pub label: &'static str,
-    pub text: Phrase,
-    /// Further lines, such as both sides of a conflict; safe to print.
-    pub details: Vec<String>,
-    /// The code of a blocker.
-    pub code: Option<Code>,
-    /// The step that ends a hold.
-    pub lift: Option<Step>,
-    /// Whether the headline is about this row.
-    pub is_cause: bool,
-}
-
-/// The subject of a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Topic {
-    Failure,
-    NextCommit,
-    /// A failing fetch, and what it prevents.
-    Git,
-    /// The deployed commit's way to its verdict.
-    Verdict,
-    /// The rows of this and the following topics do not replace each other.
-    Hold,
-    Daemon,
-    /// The state in ZooKeeper, which the first line of the text has in its own words.
-    Reading,
-    /// A fact that nothing refreshes, whose time is shown as its age.
-    Aged,
-    Other,
-}
-
 impl StatusRows {
     /// Returns the row that the headline is about.
     pub fn cause(&self) -> Option<&StatusRow> {
         self.rows.iter().find(|row| row.is_cause)
-    }
-}
-
-impl StatusRow {
-    fn new(topic: Topic, label: &'static str, text: impl Into<Phrase>) -> StatusRow {
-        StatusRow {
-            topic,
-            label,
-            text: text.into(),
-            details: Vec::new(),
-            code: None,
-            lift: None,
-            is_cause: false,
-        }
     }
 }
 
@@ -121,6 +73,20 @@ impl ClusterStatus {
 
         let headline = self.headline(subject, rows.iter().find(|row| row.is_cause));
         StatusRows { headline, rows }
+    }
+
+    /// Returns the status in one sentence.
+    pub fn sentence(&self) -> Phrase {
+        let rows = self.rows();
+        match rows.cause() {
+            Some(cause) if !rows.headline.has_cause && cause.topic != Topic::Reading => phrase!(
+                "{}: {}",
+                rows.headline.sentence.without_ending(&['.']),
+                cause.text
+            )
+            .with_full_stop(),
+            _ => rows.headline.sentence,
+        }
     }
 
     /// Returns the daemon's current failures; safe to print.

@@ -6,7 +6,7 @@ use std::fmt;
 
 use serde::de::DeserializeOwned;
 
-use crate::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
+use crate::{NAMED_BRIEF_MAX, Withhold, ZnodePath, listed, printable};
 
 /// A stored record as it was read. An absent znode is a known value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,15 @@ pub enum Observed<T> {
         /// The value of an earlier read, or the part that is certain. It can add restrictions, but never lift one.
         partial: Option<T>,
     },
+}
+
+impl<T: Withhold> Withhold for Observed<T> {
+    fn withhold(&mut self) {
+        match self {
+            Observed::Known(value) => value.withhold(),
+            Observed::Unreadable { partial, .. } => partial.withhold(),
+        }
+    }
 }
 
 /// The reason why a record is unknown although a server has answered; `Display` is safe to print.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 pub use treekeeper_derive::Withhold;
 
-use crate::{DataVersion, Observed, Phrase, Revision, SpanKind, ZnodePath, Zxid};
+use crate::{Phrase, SpanKind};
 
 /// The text in place of a cause.
 pub const WITHHELD: &str = "the cause is shown only with a token";
@@ -51,14 +51,14 @@ impl Withhold for Phrase {
 /// Declares the types that cannot hold a text.
 macro_rules! public_types {
     ($($name:ty),*) => {
-        $(impl Withhold for $name {
+        $(impl crate::Withhold for $name {
             fn withhold(&mut self) {}
         })*
     };
 }
+pub(crate) use public_types;
 
-public_types!(bool, i32, i64, u32, u64, usize);
-public_types!(DataVersion, Revision, Timestamp, ZnodePath, Zxid);
+public_types!(bool, i32, i64, u32, u64, usize, Timestamp);
 
 impl<T: Withhold> Withhold for Option<T> {
     fn withhold(&mut self) {
@@ -94,15 +94,6 @@ impl<A: Withhold, B: Withhold> Withhold for (A, B) {
     fn withhold(&mut self) {
         self.0.withhold();
         self.1.withhold();
-    }
-}
-
-impl<T: Withhold> Withhold for Observed<T> {
-    fn withhold(&mut self) {
-        match self {
-            Observed::Known(value) => value.withhold(),
-            Observed::Unreadable { partial, .. } => partial.withhold(),
-        }
     }
 }
 

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::de::{Deserializer, Error, Unexpected};
 use serde::{Deserialize, Serialize};
 
+use crate::strings::withhold::public_types;
 use crate::{Fragment, Phrase, Value};
 
 /// A git commit id: 40 or 64 lower-case hexadecimal digits.
@@ -147,6 +148,8 @@ impl DataVersion {
 /// A ZooKeeper transaction id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Zxid(pub i64);
+
+public_types!(DataVersion, Revision, Zxid);
 
 impl fmt::Display for ClusterVersion {
     /// Formats like Python's `str`, as the original's log lines do; control characters are escaped.

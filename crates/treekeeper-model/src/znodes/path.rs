@@ -5,6 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
+use crate::strings::withhold::public_types;
 use crate::unprintable;
 
 /// The top-level nodes that no tree file may define and no import may write.
@@ -72,6 +73,8 @@ fn refused_by_servers(character: char) -> bool {
 #[derive(Clone, PartialEq, Eq, Hash, JsonSchema)]
 #[schemars(with = "String")]
 pub struct ZnodePath(Box<str>);
+
+public_types!(ZnodePath);
 
 impl ZnodePath {
     /// Returns the root.

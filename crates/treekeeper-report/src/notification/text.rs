@@ -68,9 +68,9 @@ mod tests {
             commits: Vec::new(),
             paused: None,
             event: Event::HostFailed,
-            text: "Failed: a (<!channel> R&D).".to_owned(),
+            text: "Failed: a (<!channel> R&D `x` *y*).".to_owned(),
             commit: None,
         };
-        insta::assert_snapshot!(chat_text(&news, "prod"), @"prod: Failed: a (&lt;!channel&gt; R&amp;D).");
+        insta::assert_snapshot!(chat_text(&news, "prod"), @"prod: Failed: a (&lt;!channel&gt; R&amp;D 'x' ∗y∗).");
     }
 }

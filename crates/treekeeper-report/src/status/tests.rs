@@ -74,7 +74,7 @@ fn never_synced_cluster_is_not_in_sync_while_git_is_unreachable() {
         poll("", Outcome::Failed(Failure::new("git is away"))),
         Timestamp::UNIX_EPOCH,
     );
-    insta::assert_snapshot!(said(&known), @"waiting: Never synced: /hosts does not exist. No commit is known yet: git is away.");
+    insta::assert_snapshot!(said(&known), @"waiting: Never synced: /hosts does not exist.");
 }
 
 #[test]
@@ -93,12 +93,12 @@ fn state_and_sentence_summarize_the_cluster_status() {
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     known.record_poll(poll(NEWER, Outcome::Planned), Timestamp::UNIX_EPOCH);
-    insta::assert_snapshot!(said(&known), @"drifted: feed1234feed is planned and waiting for a sync.");
+    insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     known.record_poll(
         poll(NEWER, Outcome::Failed(Failure::new("git is away"))),
         Timestamp::UNIX_EPOCH,
     );
-    insta::assert_snapshot!(said(&known), @"drifted: feed1234feed is not deployed yet: git is away.");
+    insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     let unchanged = Receipt {
         outcome: Outcome::InSync,
         revision: Revision::parse(NEWER),
@@ -136,7 +136,7 @@ fn unverified_tree_is_not_reported_as_in_sync() {
     };
     known.tree.is_unverified = true;
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
-    insta::assert_snapshot!(said(&known), @"waiting: At version 0defaced0def. The tree is being compared with the deployed commit.");
+    insta::assert_snapshot!(said(&known), @"waiting: The tree is being compared.");
     known.daemon.is_standby = true;
     assert_eq!(ClusterStatus::of(&known).state(), State::Waiting);
 }

@@ -124,7 +124,35 @@ fn blame_skips_commits_that_leave_the_value_alone() {
     ];
     fixture.commit("renamed", &renamed);
     let printed = fixture.printed(&["blame", "/config/size", "--revision", "main"]);
-    assert!(printed.contains("commit  <fourth>"), "{printed}");
+    assert!(printed.contains("commit  <first>"), "{printed}");
+}
+
+#[test]
+fn blame_credits_the_commit_that_last_changed_the_value() {
+    let fixture = Fixture::new();
+    let [one, two] = ["one", "two"].map(|last| format!("/a\n  text = '''first\n{last}'''\n"));
+    let [both, only] = ["/b\n  x = 1\n  y = 2\n", "/b\n  x = 1\n"];
+    let moving = "/c\n  z = 1\n";
+    fixture.commit("first", &[("a.zk", &format!("{one}{both}{moving}"))]);
+    fixture.commit("edited", &[("a.zk", &format!("{two}{both}{moving}"))]);
+    fixture.commit("removed", &[("a.zk", &format!("{two}{only}{moving}"))]);
+    fixture.commit("moved", &[("a.zk", &format!("{two}{only}")), ("b.zk", moving)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+
+    for (arguments, expected) in [
+        (&["blame", "/a"][..], "<edited>"),
+        (&["blame", "/a", "text"], "<edited>"),
+        (&["blame", "/b"], "<removed>"),
+        (&["blame", "/b", "x"], "<first>"),
+        (&["blame", "/c"], "<first>"),
+        (&["blame", "/c", "z"], "<first>"),
+    ] {
+        let printed = fixture.printed(arguments);
+        assert!(
+            printed.contains(&format!("commit  {expected}")),
+            "{arguments:?}: {printed}"
+        );
+    }
 }
 
 #[test]

@@ -366,3 +366,40 @@ fn stored_stop_is_applied_while_git_is_unreachable() {
     missed.sync(" --force", 5);
     assert!(missed.fixture.version_of("dev-1").is_null());
 }
+
+#[test]
+fn stop_that_a_cluster_has_taken_is_not_due_in_its_next_outage() {
+    let mut missed = Missed::new(STAGES, "prod-2", "dev-1");
+    let fleet_in_an_outage = |fixture: &mut Fixture| {
+        let cluster = fixture.clusters.get_mut("prod-2").unwrap();
+        let address = std::mem::replace(&mut cluster.connect, "127.0.0.1:1".to_owned());
+        fixture.configure_clusters(&format!("limits.connect_timeout = '1s'\n{STAGES}"));
+        let shown = fixture.run("fleet").stdout;
+        fixture.clusters.get_mut("prod-2").unwrap().connect = address;
+        fixture.configure_clusters(STAGES);
+        shown
+    };
+    let shown = fleet_in_an_outage(&mut missed.fixture);
+    assert!(shown.contains("stored in another cluster"), "{shown}");
+
+    missed.fixture.run("stop --all --reason flood").expect(0);
+    missed.fixture.run("resume --cluster prod-2").expect(0);
+    let shown = fleet_in_an_outage(&mut missed.fixture);
+    assert!(
+        shown.contains("unreachable") && !shown.contains("stored in another cluster"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn stop_that_arrives_late_is_in_the_audit_log() {
+    let missed = Missed::new(STAGES, "prod-2", "dev-1");
+    missed.sync("", 5);
+
+    let log = missed.fixture.run("audit --cluster prod-2").expect(0).stdout;
+    assert!(
+        log.lines()
+            .any(|line| line.contains("stop") && line.contains("fire")),
+        "{log}"
+    );
+}

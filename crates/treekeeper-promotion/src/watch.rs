@@ -316,6 +316,11 @@ impl Verdict {
         self.watch.is_late
     }
 
+    /// Returns whether the commit has failed for this reason.
+    pub fn has_reason(&self, reason: &str) -> bool {
+        self.reason == Some(shortened(reason))
+    }
+
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
     pub fn sentence(&self) -> Phrase {
         let origin = self.change.as_ref().map(|change| change.clause());

@@ -50,7 +50,8 @@ impl ClusterStatus {
 
         // Another condition may be the cause of this one, or say more about it.
         let cause = match leading.kind() {
-            Kind::Stalled | Kind::Incomparable => first_of(&[Kind::GitDown]),
+            Kind::Stalled => first_of(&[Kind::GitDown]),
+            Kind::Incomparable => first_of(&[Kind::GitDown, Kind::VersionChanged]),
             Kind::Observing => first_of(&[Kind::HeldBack, Kind::GitDown]),
             Kind::Withheld => first_of(&[Kind::HeldBack]),
             Kind::Stopped => self

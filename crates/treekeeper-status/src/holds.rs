@@ -1,12 +1,10 @@
 //! The stops, pauses and pins of a cluster, each with its author and its reason.
 
+use jiff::Timestamp;
 use treekeeper_model::cluster::{StopNote, hold_origin};
 use treekeeper_model::{Phrase, Reason, phrase, utc};
 
 use crate::{ClusterStatus, Condition, Kind};
-
-/// The origin of a stop that has no note.
-const UNSIGNED_STOP: &str = "by a host or a manual edit";
 
 /// A stop, a pause or a pin on a screen.
 pub struct HoldRow {
@@ -25,7 +23,7 @@ impl HoldRow {
         let author = self
             .author
             .as_ref()
-            .map(|(by, at)| phrase!("by {}, {}", by, Phrase::time(at)));
+            .map(|(by, at)| phrase!("by {} since {}", by, Phrase::time(at)));
         let reason = self.reason.as_ref().map(|reason| phrase!(": {}", reason));
         phrase!(
             "{}{}{}",
@@ -57,7 +55,10 @@ impl ClusterStatus {
         Some(match condition {
             Condition::Stopped(_) => match self.shown_stop_note() {
                 Some(note) => signed("stopped", "".into(), &note.by, &note.at, note.reason_phrase()),
-                None => unsigned("stopped", UNSIGNED_STOP),
+                None => HoldRow {
+                    scope: self.unsigned_stop(),
+                    ..unsigned("stopped", "")
+                },
             },
             Condition::Pinned(pin) => signed(
                 "pinned",
@@ -102,12 +103,23 @@ impl ClusterStatus {
         match hold {
             Condition::Stopped(_) => Some(
                 self.shown_stop_note()
-                    .map_or(UNSIGNED_STOP.into(), |note| note.reported()),
+                    .map_or_else(|| self.unsigned_stop(), |note| note.reported()),
             ),
             Condition::HostsPaused | Condition::PausedUnderStop => self.reading()?.cluster().pause_origin(),
             Condition::Pinned(pin) => Some(hold_origin(&pin.by, &pin.at, pin.reason.as_deref())),
             Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => Some(pause.details()),
             _ => None,
+        }
+    }
+
+    /// Returns the origin of a stop that has no note.
+    fn unsigned_stop(&self) -> Phrase {
+        let hosts = self
+            .reading()
+            .and_then(|reading| reading.cluster().hosts_node.as_ref());
+        match hosts.and_then(|node| Timestamp::from_second(node.modified_ms? / 1_000).ok()) {
+            Some(since) => phrase!("since {} (by a host or a manual edit)", since),
+            None => "by a host or a manual edit".into(),
         }
     }
 

@@ -5,7 +5,7 @@
 
 use jiff::SignedDuration;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Phrase, listed, phrase};
+use treekeeper_model::{Phrase, SpanKind, listed, phrase};
 use treekeeper_promotion::VerdictState;
 use treekeeper_sync::gate::Blocker;
 
@@ -78,7 +78,7 @@ impl ClusterStatus {
     /// Returns the status in one sentence.
     pub fn sentence(&self) -> Phrase {
         let rows = self.rows();
-        match rows.cause() {
+        let sentence = match rows.cause() {
             Some(cause) if !rows.headline.has_cause && cause.topic != Topic::Reading => phrase!(
                 "{}: {}",
                 rows.headline.sentence.without_ending(&['.']),
@@ -86,6 +86,16 @@ impl ClusterStatus {
             )
             .with_full_stop(),
             _ => rows.headline.sentence,
+        };
+
+        let daemon = &self.known.daemon;
+        match &daemon.heal_failure {
+            _ if !self.has(Kind::Drifted) => sentence,
+            Some(why) => {
+                phrase!("{} Self-healing failed: {}", sentence, Phrase::quotation(why)).with_full_stop()
+            }
+            None if daemon.is_heal_withheld => sentence.words(" ").words(HEAL_WITHHELD),
+            None => sentence,
         }
     }
 
@@ -117,11 +127,12 @@ impl ClusterStatus {
     /// Returns the rows of a condition; only a blocked commit has several.
     fn rows_of(&self, condition: &Condition) -> Vec<StatusRow> {
         if let Some(hold) = self.hold_row(condition) {
-            // The stop must be lifted before the pause below it can be.
-            let lift = if condition.kind() == Kind::PausedUnderStop {
-                None
-            } else {
-                next::lifting(condition)
+            let lift = match condition.kind() {
+                // The stop must be lifted before the pause below it can be.
+                Kind::PausedUnderStop => None,
+                // The next sync would deploy the change that was rolled back.
+                Kind::Pinned if self.has(Kind::Reintroduced) => None,
+                _ => next::lifting(condition),
             };
             return vec![StatusRow {
                 lift,
@@ -151,6 +162,12 @@ impl ClusterStatus {
         Some(match condition {
             _ if self.topic(condition) == Topic::Failure => failed?.1,
             Is::Unloaded(failure) if is_failed(failure.commit.as_ref()) => return None,
+            // The row of the owed reload has the reason.
+            Is::Unloaded(_) if self.has(Kind::ReloadDelayed) => return None,
+            Is::ReloadDelayed(owed) => owed.replacing(|text, kind| {
+                let is_known = *kind == SpanKind::Quotation && self.rolled_back()?.has_reason(text);
+                is_known.then(|| "it fails as it did before the rollback".into())
+            }),
             Is::HeldBack(held) if is_failed(Some(&held.commit)) => return None,
             Is::Behind(next) if self.has(Kind::GitDown) => phrase!("{} is not deployed yet", next.name()),
             Is::Applying { .. } => {

@@ -73,6 +73,7 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
     };
 
     let mut changes = BTreeMap::new();
+    let mut parents = BTreeMap::new();
     let lines = Vec::from_iter(wanted.iter().map(|(key, it)| (key, it.line)));
     let mut pending = BTreeMap::from([(revision.clone(), lines)]);
     while let Some((revision, keys)) = pending.pop_first() {
@@ -81,6 +82,14 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
 
         for (key, line) in keys {
             let mut change = by_line[&line].clone();
+            // Git's blame names no parent for the commit that has added a file.
+            if change.parent.is_none() {
+                let of_file = || repository.last_change(&change.commit, file).ok()?.parent;
+                change.parent = parents
+                    .entry(change.commit.clone())
+                    .or_insert_with(of_file)
+                    .clone();
+            }
             if wanted[key].has_more_lines
                 || compare(repository, &change.commit, key) == EarlierValue::Different
             {

@@ -248,8 +248,8 @@ impl Answer {
                     .extend(problem.iter().flat_map(|problem| Conclusion::from(problem).lines));
                 output.exit = match status.known.outage {
                     _ if view.exit_code => status.exit(),
-                    Some(_) => Exit::Error,
-                    None => Exit::Done,
+                    None if !status.known.git.is_missed => Exit::Done,
+                    _ => Exit::Error,
                 };
             }
             Answer::Monitor(it) => {

@@ -249,13 +249,11 @@ impl Situation<'_> {
 pub(super) fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
     let left = (!verdict.left.is_empty())
         .then_some("check the znodes that the rollback did not remove; `--prune-roots` deletes them");
-    let diagnose = "find out why the check still fails; the cause may be outside the tree";
-    let restart = "if the application still holds the failed value, restart it; a daemon or a sync then \
-                   repeats the health check";
+    let diagnose = "find out why the check still fails: the cause may be outside the tree, or the \
+                    application may still hold the failed value";
     [diagnose]
         .into_iter()
         .chain(left)
-        .chain([restart])
         .map(|text| Step::new(Decide, text))
         .collect()
 }

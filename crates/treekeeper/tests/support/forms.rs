@@ -46,7 +46,7 @@ impl User {
         let address = between(response, "location: ", "\r");
         let mut outcome = String::new();
         wait("the outcome", || {
-            outcome = between(&self.page(&address), "<section class=\"answer\"", "</section>");
+            outcome = between(&self.page(&address), "<section class=\"answer", "</section>");
             !outcome.contains(">running<")
         });
         outcome

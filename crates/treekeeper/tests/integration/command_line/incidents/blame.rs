@@ -40,11 +40,11 @@ fn blame_shows_file_line_commit_and_overridden_definitions() {
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(fixture.printed(&["blame", "/crm"]), @r"
+    assert_snapshot!(fixture.printed(&["blame", "/crm"]), @"
     /crm
     file    a.zk:2
     and     o.zkx:1 (overlay)
-    commit  <first>  TIME  Ada <ada@example.com>
+    commit  <second>  TIME  Ada <ada@example.com>
             Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
@@ -106,7 +106,7 @@ fn blame_skips_commits_that_leave_the_value_alone() {
     fixture.treekeeper.run(&["sync"]).expect(0);
 
     for (arguments, expected) in [
-        (&["blame", "/crm"][..], "<first>"),
+        (&["blame", "/crm"][..], "<second>"),
         (&["blame", "/crm", "a"], "<first>"),
         (&["blame", "/crm", "b"], "<second>"),
         (&["blame", "/config/size"], "<first>"),

@@ -74,7 +74,7 @@ fn resume_after_an_agent_stop_restores_the_deployed_commit() {
         .session()
         .set("/hosts", br#"{"version":null,"why":"disk"}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME (by a host or a manual edit).
+    ALL STOP, by a host or a manual edit.
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE, 0s ago
@@ -116,16 +116,14 @@ fn resume_accepts_only_a_valid_version_argument() {
     ");
     assert_eq!(version(&fixture), json!(other));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    The cluster version was changed manually.
+    Drift is unknown: HEX is not a branch, tag or commit of the repository.
     state     unknown
     next      preview the next sync: `treekeeper plan`
     more      1 other step; -v shows all
     version   HEX
     deployed  <first short> "Edit" by MACHINE, 0s ago
               the cluster version was later changed manually
-    drift     unknown: HEX is not a branch, tag or commit of the repository
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    problem   the tree cannot be compared: HEX is not a branch, tag or commit of the repository
     "#);
 }
 
@@ -150,14 +148,11 @@ fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME (by a host or a manual edit).
+    ALL STOP, by a host or a manual edit.
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
-    sync      out-of-sync: a sync is incomplete
+    applying  012345678901, 3 of 9 batches applied; started by MACHINE at TIME
     deployed  <first short> "Edit"
-    applying  HEX, 3 of 9 batches applied
-              started by MACHINE at TIME
-    drift     unknown: a sync is incomplete
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"
@@ -169,11 +164,8 @@ fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
     Incomplete: 3 of 9 batches of 012345678901 were applied.
     state     pending
     next      finish the sync: `treekeeper sync`
-    sync      out-of-sync: a sync is incomplete
+    applying  012345678901, 3 of 9 batches applied; started by MACHINE at TIME
     deployed  <first short> "Edit"
-    applying  HEX, 3 of 9 batches applied
-              started by MACHINE at TIME
-    drift     unknown: a sync is incomplete
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
     assert_snapshot!(fixture.said(&["sync"]), @r#"
@@ -193,8 +185,6 @@ fn stop_blocks_the_first_sync() {
     Never synced: /hosts does not exist.
     state     pending
     next      preview the next sync: `treekeeper plan`
-    sync      out-of-sync: no commit is deployed
-    health    unknown: no commit is deployed
     ");
     assert_snapshot!(fixture.said(&["stop"]), @"
     ALL STOP: syncs are blocked.
@@ -222,9 +212,9 @@ fn a_pause_ends_with_a_sync_that_names_its_commit() {
     assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until `treekeeper resume --hosts`, or a sync that names its commit.");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Paused: hosts will not deploy.
+    Host deploys are paused.
     state     paused
-    paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume --hosts`
+    paused    host deploys by MACHINE, TIME; to lift it: `treekeeper resume --hosts`
     next      end the pause of host deploys: `treekeeper resume --hosts`
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
@@ -235,6 +225,7 @@ fn a_pause_ends_with_a_sync_that_names_its_commit() {
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    note: this has ended the pause of host deploys by MACHINE since TIME; `pause` sets it again
     Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction ("Edit").
     "#);
     assert_eq!(version(&fixture), before);

@@ -229,8 +229,9 @@ fn rollback_prints_its_plan_applies_it_and_pins_the_cluster() {
       /old
     ");
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
+    Rolled back and pinned.
     state     pinned
+    pinned    at <first short> by MACHINE, TIME; to lift it: `treekeeper unpin`
     next      review the next sync; if it reintroduces a change that was rolled back, push a revert first: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     deployed  <first short> "Edit" by MACHINE, 0s ago

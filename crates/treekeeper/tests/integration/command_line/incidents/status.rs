@@ -184,7 +184,7 @@ fn status_shows_hosts_and_their_errors() {
       "problems": [],
       "rollout": null,
       "schema": 3,
-      "sentence": "Converging: 2 of 4 hosts at <first short>.",
+      "sentence": "The deployed commit failed and is still live: the deploy failed on web-2: no space\\u{1b}[31m; 2 hosts succeeded.",
       "state": "failed",
       "stopped": false,
       "sync": {
@@ -212,8 +212,6 @@ fn status_handles_empty_and_corrupt_clusters() {
     Never synced: /hosts does not exist.
     state     pending
     next      preview the next sync: `treekeeper plan`
-    sync      out-of-sync: no commit is deployed
-    health    unknown: no commit is deployed
     ");
     assert_snapshot!(fixture.printed(&["status", "--json"]), @r#"
     {
@@ -302,14 +300,12 @@ fn status_handles_empty_and_corrupt_clusters() {
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
     more      1 other step; -v shows all
-    health    unknown: the cluster's state cannot be read
+    problem   the cluster's state cannot be read
     ");
     fixture.session().set("/hosts", br#"{"version":0}"#);
     assert_snapshot!(fixture.printed(&["status"]), @"
     At version 0.
     state     pending
     next      preview the next sync: `treekeeper plan`
-    sync      out-of-sync: no commit is deployed
-    health    unknown: no commit is deployed
     ");
 }

@@ -321,10 +321,7 @@ fn a_daemon_deploys_nothing_while_the_pauses_are_unreadable() {
     daemon.messages_until_ended("-TERM");
     let (_daemon, address) = fixture.serve(&["--poll", "400ms"]);
     waiting::wait("a new daemon to hold the commit", || {
-        is_held(&address)
-            && state(&address)["sentence"]
-                .to_string()
-                .contains("waiting for a sync")
+        is_held(&address) && state(&address)["sync"]["reason"] == "pending"
     });
     assert_eq!(fixture.hosts_text(), first);
     reveal(fixture.session(), "/treekeeper/pauses");

@@ -249,7 +249,7 @@ fn overview_quotes_the_error_of_a_host_once() {
         .create_ephemeral("/hosts/web", host.to_string().as_bytes());
     fixture
         .treekeeper
-        .run(&["stop", "--reason", &format!("web failed: {error}")])
+        .run(&["stop", "--reason", "web failed"])
         .expect(0);
 
     let (_daemon, address) = fixture.serve(&PASSIVE);

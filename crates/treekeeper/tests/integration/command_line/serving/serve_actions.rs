@@ -332,7 +332,7 @@ fn stale_leader_does_not_overwrite_the_new_leader_outcome() {
         let status = at_leader
             .treekeeper
             .run(&["status", "--server", &at_leader.server]);
-        status.stdout.contains("This replica is on standby")
+        status.stdout.contains("standby   the leader is")
     });
     assert_eq!([state(&at_leader), state(&ada)], ["succeeded"; 2]);
 }

@@ -210,7 +210,7 @@ fn overview_shows_the_newest_commit_while_it_is_held_back() {
         let page = http::exchange(fixture.address(), head, "").expect("an answer");
         let after = page.split_once("<dt>newest</dt>").unwrap_or_default().1;
         let row = after.split_once("</dd>").unwrap_or_default().0;
-        row.contains(&newest[..12]) && page.contains("<dt>held back</dt>")
+        row.contains(&newest[..12]) && page.contains("<dt>held</dt>")
     });
 }
 

@@ -380,13 +380,13 @@ fn stop_that_a_cluster_has_taken_is_not_due_in_its_next_outage() {
         shown
     };
     let shown = fleet_in_an_outage(&mut missed.fixture);
-    assert!(shown.contains("stored in another cluster"), "{shown}");
+    assert!(shown.contains("; a stop is stored"), "{shown}");
 
     missed.fixture.run("stop --all --reason flood").expect(0);
     missed.fixture.run("resume --cluster prod-2").expect(0);
     let shown = fleet_in_an_outage(&mut missed.fixture);
     assert!(
-        shown.contains("unreachable") && !shown.contains("stored in another cluster"),
+        shown.contains("unreachable") && !shown.contains("; a stop is stored"),
         "{shown}"
     );
 }

@@ -345,13 +345,12 @@ fn sync_fails_on_state_with_an_unknown_schema_or_invalid_json() {
     hint: use the treekeeper release that wrote the state, or a newer release; if a manual edit damaged the state znode, delete the znode (the next sync recreates it)
     ");
     assert_snapshot!(fixture.printed(&["status"]), @"
-    Broken: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1).
+    The health is unknown: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1).
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
-    health    unknown: the cluster's state cannot be read
-    drift     unknown
+    problem   the cluster's state cannot be read
+    drift     unknown: cannot read /treekeeper/state: unsupported schema version 99 (this release supports 1)
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    problem   the tree cannot be compared
     ");
     fixture.session().set("/treekeeper/state", b"not json");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"

@@ -30,8 +30,8 @@ fn reindex_is_owed_until_no_old_document_is_left() {
     assert_snapshot!(shop.said("status --exit-code", 2), @r#"
     A reindex is owed for shop.
     state     reindex
-    reindex   shop: 3 of 3 documents predate <next short> "Edit"
-    next      reindex shop from your source data: delete all documents, reload the collection, and index them again; the next sync checks the result
+    reindex   shop: 3 of 3 documents predate <next short> "Edit" (last counted 0s ago)
+    next      count the old documents again with a sync of <next short> "Edit": `treekeeper sync --revision <next short>`
     deployed  <next short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);

@@ -36,6 +36,7 @@ impl Ledger {
         if let Some(verdict) = self.watched() {
             let names = listed(&Vec::from_iter(&collections), NAMED_BRIEF_MAX);
             verdict.watch.reindexed = (!collections.is_empty()).then(|| shortened(&names));
+            verdict.watch.awaits_solr = stored.known_owed().is_some_and(Owed::awaits_solr);
             verdict.watch.has_reindex |= !collections.is_empty();
             verdict.is_unloaded |= owed.is_some() && !verdict.watch.only_reports;
             verdict.owed = owed.as_deref().map(shortened);

@@ -218,6 +218,9 @@ pub(super) struct Progress {
     /// Whether there have ever been any.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_reindex: bool,
+    /// Whether no replica of Solr could be asked to load the commit yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_solr: bool,
     /// The total number of failed checks, consecutive or not.
     #[serde(skip_serializing_if = "is_zero")]
     pub failed_checks: u32,

@@ -225,9 +225,9 @@ impl Ledger {
 
         verdict.reason = result.err().map(shortened);
         checks::add(&mut verdict.checks, verdict.reason.as_deref(), now);
-        // The index may be empty on purpose.
+        // The index may be empty on purpose, and a Solr that is down has not loaded the commit.
         let result = result.or_else(|reason| {
-            if verdict.watch.reindexed.is_some() {
+            if verdict.watch.reindexed.is_some() || verdict.watch.awaits_solr {
                 Ok(())
             } else {
                 Err(reason)

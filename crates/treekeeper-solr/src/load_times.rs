@@ -14,7 +14,7 @@ use super::api::{CORE_STATUS, CORES, Configsets, Nodes, REQUEST_MAX};
 use super::cloud::Collection;
 
 /// The low bits of a `_version_`, which count the updates of one millisecond.
-const COUNTER_BITS: u32 = 20;
+pub(crate) const COUNTER_BITS: u32 = 20;
 
 /// The cores on the configured nodes before and after a reload. It is empty unless a reindex may be owed.
 #[derive(Default)]

@@ -32,13 +32,20 @@ pub async fn reload(
     configsets: &impl Configsets,
     reloads: &[&Reload],
 ) -> ReloadResults {
+    let mut has_begun = false;
     let attempted = match solr {
         _ if reloads.is_empty() => Ok(ReloadResults::default()),
-        Some(solr) => attempt(solr, configsets, reloads).await,
+        Some(solr) => attempt(solr, configsets, reloads, &mut has_begun).await,
         None => Err("the machine configuration has no [solr] section".to_owned()),
     };
     attempted.unwrap_or_else(|why| {
-        let owed = |reload: &&Reload| ((*reload).clone(), StepResult::NoVerdict(why.clone()));
+        let owed = |reload: &&Reload| {
+            let reload = Reload {
+                was_requested: reload.was_requested || has_begun,
+                ..(*reload).clone()
+            };
+            (reload, StepResult::NoVerdict(why.clone()))
+        };
         ReloadResults {
             results: reloads.iter().map(owed).collect(),
             ..ReloadResults::default()
@@ -46,11 +53,13 @@ pub async fn reload(
     })
 }
 
-/// Reloads the collections of these configsets once, tries their handlers, and judges each reload.
+/// Reloads the collections of these configsets once, tries their handlers, and judges each reload. `has_begun`
+/// is set once a node has responded.
 async fn attempt(
     solr: &impl Nodes,
     configsets: &impl Configsets,
     reloads: &[&Reload],
+    has_begun: &mut bool,
 ) -> Result<ReloadResults, String> {
     // Collections that an earlier attempt has reloaded are left alone.
     let clouds = configsets.clouds(reloads).await?;
@@ -73,6 +82,7 @@ async fn attempt(
     } else {
         configsets.begin_progress(collections.len());
         let round = ReloadRound::begin(solr, configsets).await?;
+        *has_begun = true;
         let mut all = round.reload_all(&collections).await?;
         for (evidence, (_, owed)) in all.iter_mut().zip(&collections) {
             probe::check(solr, &round.nodes(), owed, evidence).await;
@@ -172,6 +182,7 @@ fn judge(
         results.extend(judgement.result);
     }
 
+    reload.was_requested |= !results.is_empty();
     reload.doubted_handlers = all
         .iter()
         .flat_map(|evidence| evidence.doubted_handlers.keys().cloned())

@@ -111,6 +111,9 @@ pub struct Reload {
     /// Whether Solr has refused the files, and no replica has loaded them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub never_loaded: bool,
+    /// Whether an attempt has asked a live replica to load the files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_requested: bool,
 }
 
 impl Reload {
@@ -130,6 +133,7 @@ impl Reload {
             broken_at: None,
             bounds: BTreeMap::new(),
             never_loaded: false,
+            was_requested: false,
         }
     }
 
@@ -138,6 +142,7 @@ impl Reload {
         // Collections that were reloaded before the newer write must be reloaded again.
         self.done = newer.done;
         self.never_loaded = newer.never_loaded;
+        self.was_requested = newer.was_requested;
         self.awaits_reindex |= newer.awaits_reindex;
         self.breaking.extend(newer.breaking);
         self.broken_at = newer.broken_at.or(self.broken_at);
@@ -271,6 +276,14 @@ impl Owed {
             FollowUpStep::Hook { .. } => None,
         });
         reloads.collect()
+    }
+
+    /// Returns whether these are the steps of a new commit whose files no replica of Solr was asked to load yet.
+    pub fn awaits_solr(&self) -> bool {
+        let is_untried =
+            |it: &&Reload| !it.was_requested && it.done.is_empty() && it.doubted_handlers.is_empty();
+        let reloads = self.reloads();
+        self.deploys && !reloads.is_empty() && reloads.iter().all(is_untried)
     }
 
     /// Returns the refused commit, if every remaining step was refused.

@@ -95,6 +95,9 @@ pub struct Reindex {
 pub struct Batch {
     pub formats: Formats,
     pub marks: Marks,
+    /// For each shard, a time in milliseconds by its clock: the segments until then hold no later document.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub segments_until: Marks,
 }
 
 /// The progress of a reindex.

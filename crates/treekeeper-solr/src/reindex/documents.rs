@@ -21,14 +21,18 @@ const HANDLERS_MAX: usize = 5;
 
 const ALL: &str = "*:*";
 
+/// The largest `minExactCount`, which is its default.
+const EXACT_COUNT: &str = "2147483647";
+
 /// The parameters that replace a handler's defaults, which may use a field that old documents break.
-const PARAMETERS: [(&str, &str); 6] = [
+const PARAMETERS: [(&str, &str); 7] = [
     ("q", ALL),
     ("defType", "lucene"),
     ("start", "0"),
     ("fl", "_version_"),
     ("group", "false"),
     ("echoParams", "all"),
+    ("omitHeader", "false"),
 ];
 /// The components that are switched off, unless the handler insists on them.
 const COMPONENTS: [&str; 7] = [
@@ -158,7 +162,11 @@ impl<'a, N: Nodes> Documents<'a, N> {
         if wants_newest {
             checked.extend([("rows", "1"), ("sort", "_version_ desc")]);
         } else {
-            others.extend([("rows", "0"), ("sort", "score desc")]);
+            others.extend([
+                ("rows", "0"),
+                ("sort", "score desc"),
+                ("minExactCount", EXACT_COUNT),
+            ]);
         }
 
         let body = self.get(&[&checked[..], &others].concat()).await?;
@@ -172,10 +180,15 @@ impl<'a, N: Nodes> Documents<'a, N> {
         if header.get("partialResults").is_some() || body["response"]["numFoundExact"] == false {
             return Err(self.refused("returns partial results"));
         }
-        let responders = body["shards.info"].to_string();
-        let mut cores = self.collection.replicas.iter();
-        if !cores.any(|replica| responders.contains(&format!("/{}", replica.core))) {
-            return Err(self.refused("did not reach the collection, whose name may also be an alias"));
+        // An alias of this name can also lead to the collection and to others.
+        let is_own = |(address, info): (&String, &Value)| {
+            let responder = format!("{address} {info}");
+            let mut cores = self.collection.replicas.iter();
+            cores.any(|replica| responder.contains(&format!("/{}", replica.core)))
+        };
+        let responders = body["shards.info"].as_object().filter(|all| !all.is_empty());
+        if !responders.is_some_and(|all| all.iter().all(is_own)) {
+            return Err(self.refused("reached another collection, so the name may also be an alias"));
         }
         Ok(body["response"].clone())
     }

@@ -1,6 +1,7 @@
 //! The check of the owed reindexes: counts the old documents, and reloads a collection once they are gone.
 
 mod documents;
+mod segments;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::{Reload, StepResult};
@@ -11,13 +12,15 @@ use self::documents::{Documents, Uncounted};
 use super::api::{Configsets, Nodes};
 use super::cloud::{Collection, SolrCloud};
 use super::reload::reload;
-use super::schema::{IndexQuery, LiveSchema, outdated, read_indexes};
+use super::schema::{Index, IndexQuery, LiveSchema, outdated, read_indexes};
 
 /// How long a collection that is filling again may keep its size before it counts as full.
 const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(10);
 
 /// The time after a write in which nobody is expected to have reloaded and reindexed.
 const TIMELY_MARK_MAX: SignedDuration = SignedDuration::from_mins(1);
+
+const NOT_INDEXED_AGAIN: &str = "they were only updated in place, or their replacements await a hard commit";
 
 /// A reindex to check.
 pub struct DueReindex {
@@ -99,6 +102,10 @@ fn has_just_grown(reindex: &Reindex, now: Timestamp) -> bool {
     age.is_some_and(|age| age.abs() < REFILL_PAUSE_MAX)
 }
 
+fn unreadable_schema() -> Uncounted {
+    Uncounted::Refused("the schema cannot be read".to_owned())
+}
+
 /// The check of one collection.
 struct Check<'a, N, C> {
     solr: &'a N,
@@ -145,40 +152,19 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
 
     /// Updates the count, and returns whether the index is known to hold nothing from another schema.
     async fn is_clean(&self, reindex: &mut Reindex) -> Result<bool, Uncounted> {
-        if reindex.configset.name() != self.collection.configset {
-            let configs = SolrCloud::root_of(&reindex.configset).join("configs");
-            let moved = format!("{}/{}", configs.as_str(), self.collection.configset);
-            reindex.configset = treekeeper_model::ZnodePath::parse_live(&moved)
-                .map_err(|_| Uncounted::Refused("the name of its configset is invalid".to_owned()))?;
-            reindex.reloads = reindex.reloads.saturating_add(1);
-        }
-
-        // Most checks end here, without reading the schema or the segments.
-        if reindex.reloads == 0
-            && let Some(documents) = self.documents(reindex)
-        {
-            match count(&documents, reindex).await {
-                Ok(0) | Err(Uncounted::Refused(_)) => {}
-                old => return old.map(|_| false),
-            }
-        }
-
-        let unreadable = || Uncounted::Refused("the schema cannot be read".to_owned());
-        let files = self.configsets.files(&reindex.configset).await;
-        let schema = LiveSchema::of(files.ok_or_else(unreadable)?, &self.collection.own_files);
-        let formats = schema.formats(&reindex.formats).ok_or_else(unreadable)?;
-        let old = self.mark_and_count(reindex, &schema, &formats).await;
+        let recounted = self.recount(reindex).await?;
+        let (schema, index) = self.read(reindex, recounted.is_some()).await?;
+        let formats = schema.formats(&reindex.formats).ok_or_else(unreadable_schema)?;
+        let old = match recounted {
+            Some(old) => Ok(old),
+            None => self.mark_and_count(reindex, &schema, &formats, &index).await,
+        };
         if let Err(Uncounted::Silent(why)) = old {
             return Err(Uncounted::Silent(why));
         }
 
-        let query = IndexQuery {
-            collections: [self.collection.name.clone()].into(),
-            ..IndexQuery::default()
-        };
-        let index = read_indexes(self.solr, &query).await.take(&self.collection.name);
         let is_contradicted = schema.is_contradicted(&index, &formats);
-        // The segments alone can be evidence, for example if the documents were replaced before the first count.
+        // The segments alone can be evidence, as after the restore of a backup, whose documents keep their versions.
         let batches = reindex.batches.iter().map(|batch| &batch.formats);
         let may_be_hidden = batches
             .chain([&reindex.formats])
@@ -198,12 +184,48 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         }
     }
 
-    /// Ends the batch of the earlier formats if the schema has changed, and counts the old documents.
+    /// Counts again with the stored marks, and returns the number of old documents if that shows any.
+    async fn recount(&self, reindex: &mut Reindex) -> Result<Option<u64>, Uncounted> {
+        if reindex.configset.name() != self.collection.configset {
+            let configs = SolrCloud::root_of(&reindex.configset).join("configs");
+            let moved = format!("{}/{}", configs.as_str(), self.collection.configset);
+            reindex.configset = treekeeper_model::ZnodePath::parse_live(&moved)
+                .map_err(|_| Uncounted::Refused("the name of its configset is invalid".to_owned()))?;
+            reindex.reloads = reindex.reloads.saturating_add(1);
+        }
+
+        let Some(documents) = self.documents(reindex).filter(|_| reindex.reloads == 0) else {
+            return Ok(None);
+        };
+        match count(&documents, reindex).await {
+            Ok(0) | Err(Uncounted::Refused(_)) => Ok(None),
+            old => old.map(Some),
+        }
+    }
+
+    /// Reads the schema and the segments. A glance does not wait for segments that Solr omits during indexing.
+    async fn read(&self, reindex: &Reindex, is_glance: bool) -> Result<(LiveSchema, Index), Uncounted> {
+        let files = self.configsets.files(&reindex.configset).await;
+        let schema = LiveSchema::of(files.ok_or_else(unreadable_schema)?, &self.collection.own_files);
+        let query = IndexQuery {
+            collections: [self.collection.name.clone()].into(),
+            is_advisory: is_glance,
+            ..IndexQuery::default()
+        };
+        Ok((
+            schema,
+            read_indexes(self.solr, &query).await.take(&self.collection.name),
+        ))
+    }
+
+    /// Ends the batch of the earlier formats if the schema has changed, and counts the old documents. `index` must
+    /// have been read before, so that its segments hold nothing above the marks.
     async fn mark_and_count(
         &self,
         reindex: &mut Reindex,
         schema: &LiveSchema,
         formats: &Formats,
+        index: &Index,
     ) -> Result<u64, Uncounted> {
         let (documents, mut marks) = Documents::find(self.solr, self.collection, &schema.handlers).await?;
         let bounds = std::mem::take(&mut reindex.bounds);
@@ -215,12 +237,27 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
             reindex.is_marked_late = age.is_some_and(|age| age > TIMELY_MARK_MAX);
 
             let formats = std::mem::replace(&mut reindex.formats, formats.clone());
-            reindex.batches.push(Batch { formats, marks });
+            reindex.batches.push(Batch {
+                formats,
+                marks,
+                segments_until: segments::newest(index, &bounds),
+            });
             reindex.count = None;
         }
         reindex.reloads = 0;
         reindex.handler = Some(documents.handler.clone());
-        count(&documents, reindex).await
+        let old = count(&documents, reindex).await?;
+        if old > 0 {
+            return Ok(old);
+        }
+
+        let total = reindex.count.map_or(0, |count| count.total);
+        let old = segments::old_documents(index, reindex).min(total);
+        if old > 0 {
+            reindex.count = Some(DocumentCount { old, total });
+            reindex.obstacle = Some(NOT_INDEXED_AGAIN.to_owned());
+        }
+        Ok(old)
     }
 
     fn documents(&self, reindex: &Reindex) -> Option<Documents<'_, N>> {

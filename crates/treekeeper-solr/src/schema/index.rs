@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::Value;
 use treekeeper_model::{Revision, printable};
 
@@ -51,10 +52,35 @@ pub(crate) struct Index {
     /// The forms of each field; `None` stands for flags that are not understood.
     pub fields: BTreeMap<String, BTreeSet<Option<Form>>>,
     pub has_segments: bool,
+    /// The segments of each shard, as far as Solr has dated them.
+    pub segments: BTreeMap<String, Vec<Segment>>,
     /// Why the collection may have more segments; safe to print.
     pub gap: Option<String>,
     /// The shards of which one response has listed every segment.
     complete_shards: BTreeSet<String>,
+}
+
+/// One segment of a leader.
+#[derive(Clone, Debug)]
+pub(crate) struct Segment {
+    /// The time of its creation by the node's clock, in milliseconds.
+    pub created: u64,
+    pub live_documents: u64,
+    /// Whether it was merged from earlier segments, and so can hold documents of any age.
+    pub is_merged: bool,
+}
+
+impl Segment {
+    fn of(status: &Value) -> Option<Segment> {
+        let created: Timestamp = status["age"].as_str()?.parse().ok()?;
+        Some(Segment {
+            created: created.as_millisecond().try_into().ok()?,
+            live_documents: status["size"]
+                .as_u64()?
+                .saturating_sub(status["delCount"].as_u64()?),
+            is_merged: status["source"] != "flush",
+        })
+    }
 }
 
 /// Asks for the segments of one collection at a time, since each response can have megabytes.
@@ -166,7 +192,14 @@ impl Index {
             if shard["state"] == "inactive" || self.complete_shards.contains(name) {
                 continue;
             }
-            match self.add_segments(&shard["leader"]["segInfos"]) {
+            let infos = &shard["leader"]["segInfos"];
+            let listed = infos["segments"]
+                .as_object()
+                .into_iter()
+                .flat_map(|all| all.values());
+            self.segments
+                .insert(name.clone(), listed.filter_map(Segment::of).collect());
+            match self.add_segments(infos) {
                 Ok(()) => drop(self.complete_shards.insert(name.clone())),
                 Err(why) => self.gap = Some(format!("Solr omitted segments of {}{why}", printable(name))),
             }

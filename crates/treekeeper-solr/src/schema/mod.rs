@@ -26,6 +26,7 @@ mod unjudged;
 mod updates;
 mod validate;
 
+pub(crate) use self::index::Index;
 pub use check::SchemaCheck;
 pub use finding::{FindingKind, SchemaFinding, abridged};
 pub(super) use formats::{LiveSchema, outdated};

@@ -223,7 +223,7 @@ fn owe_reindex(schema: &SchemaCheck, indexes: &Indexes, effect: &mut PlanEffect,
     );
     if !collections.is_empty() {
         receipt.warn_once(format!(
-            "{} may need a reindex, which only [solr] can track: {HOW_TO_REINDEX}",
+            "{} may need a reindex, which only [solr] can track",
             printable(&listed(&collections, NAMED_MAX))
         ));
     }

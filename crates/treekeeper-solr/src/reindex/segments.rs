@@ -1,0 +1,49 @@
+//! The old documents by the evidence of segments.
+//!
+//! An in-place update raises a document's `_version_` without indexing it again, but leaves it in its segment.
+
+use treekeeper_model::reindex::{Marks, Reindex};
+
+use crate::load_times::COUNTER_BITS;
+use crate::schema::{Index, outdated};
+
+/// Returns the time of each shard's newest segment, or that of the shard's bound if it is earlier.
+pub(super) fn newest(index: &Index, bounds: &Marks) -> Marks {
+    let mut times = Marks::new();
+    for (shard, segments) in &index.segments {
+        let bound = bounds.get(shard).map_or(u64::MAX, |bound| bound >> COUNTER_BITS);
+        let created = segments.iter().map(|segment| segment.created);
+        times.extend(
+            created
+                .filter(|at| *at <= bound)
+                .max()
+                .map(|at| (shard.clone(), at)),
+        );
+    }
+    times
+}
+
+/// Counts the live documents of the segments that can only hold documents of another schema.
+pub(super) fn old_documents(index: &Index, reindex: &Reindex) -> u64 {
+    let mut old = 0;
+    for (shard, segments) in &index.segments {
+        for segment in segments {
+            let mut are_earlier_outdated = true;
+            for batch in &reindex.batches {
+                let is_outdated = outdated(&batch.formats, &reindex.formats).next().is_some();
+                if batch
+                    .segments_until
+                    .get(shard)
+                    .is_some_and(|until| segment.created <= *until)
+                {
+                    if is_outdated && (are_earlier_outdated || !segment.is_merged) {
+                        old += segment.live_documents;
+                    }
+                    break;
+                }
+                are_earlier_outdated &= is_outdated;
+            }
+        }
+    }
+    old
+}

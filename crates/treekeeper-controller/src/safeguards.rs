@@ -14,7 +14,7 @@ use super::store::records;
 use crate::admission::{SyncRequest, Trigger};
 use crate::operate::audit_event;
 use crate::service::Service;
-use crate::steps::drop_owed;
+use crate::steps::{drop_advice, drop_owed};
 
 /// Records the safeguards of the configuration with which a sync has run.
 pub(super) async fn record(
@@ -83,6 +83,13 @@ pub(super) async fn record(
                 drop_owed(session, configured)
                     .await?
                     .map(|steps| format!("dropped {steps}")),
+            );
+        }
+        if dropped.iter().any(|it| it.safeguard == Safeguard::Solr) {
+            notices.extend(
+                drop_advice(session)
+                    .await?
+                    .map(|advice| format!("dropped {advice}")),
             );
         }
         Ok::<_, Problem>(notices)

@@ -33,8 +33,8 @@ pub use options::layers::Layers;
 pub use records::observed::{Observed, RecordFault};
 pub use records::reason::Reason;
 pub use records::{
-    audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue, pauses,
-    record, reindex, rewind, safeguards, skipped,
+    advice, audit, backup, cluster, deleted_acls, fleet_stop, follow_up, hardening, history, lock_queue,
+    pauses, record, reindex, rewind, safeguards, skipped,
 };
 pub use strings::phrase::{
     CommandLine, CommandSpan, CommitSpan, Fragment, Phrase, Place, PlaceSpan, SpanKind,

@@ -253,6 +253,7 @@ impl PlanEffect {
         let mut owed = Reload {
             was_down: users.clone().any(Collection::is_down),
             is_of_new_commit: !rules.goes_back && !rules.is_repair,
+            advised: schema.advised_changes(),
             ..Reload::new(schema.configset.clone())
         };
         let mut tried = BTreeSet::new();

@@ -39,7 +39,7 @@ impl ClusterStatus {
             .is_some_and(|failed| failed.still_unhealthy.is_none())
             && has_passed
             && ledger.rechecked().is_none()
-            && reading.after_sync.is_empty()
+            && reading.after_sync.is_settled()
             && !UNCONFIRMED.iter().any(|kind| self.has(*kind))
     }
 

@@ -40,7 +40,7 @@ pub use inputs::{Busy, HeldBack, Newest, ReadOrder, RollbackPlan, Source, StageF
 pub use owed::ReindexReport;
 pub use parts::{Health, HealthReason, HealthState, State, SyncReason, SyncState, SyncStatus};
 pub use row::{StatusRow, Topic};
-pub use rows::{DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRows};
+pub use rows::{ADVICE, DAEMON_DOWN_HINT, HEAL_WITHHELD, StatusRows};
 
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
@@ -296,5 +296,11 @@ impl ClusterStatus {
     pub fn reindexes(&self) -> &[ReindexReport] {
         self.reading()
             .map_or(&[], |reading| &reading.after_sync.reindexes)
+    }
+
+    /// Returns the advised reindexes, oldest first.
+    pub fn advised_reindexes(&self) -> &[ReindexReport] {
+        self.reading()
+            .map_or(&[], |reading| &reading.after_sync.advised_reindexes)
     }
 }

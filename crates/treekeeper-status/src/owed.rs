@@ -1,11 +1,15 @@
 //! The owed and failed reloads, reindexes and `[[after_sync]]` commands in the status of a cluster.
 
 use crate::observation::DaemonPresence;
+use jiff::{SignedDuration, Timestamp};
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::follow_up::{FollowUps, StepFailure};
 use treekeeper_model::reindex::{DocumentCount, Reindex};
-use treekeeper_model::{Phrase, RecordFault, Revision, Withhold, phrase};
+use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, RecordFault, Revision, Withhold, listed, phrase, printable};
+
+/// The age from which no step deletes documents by a count. An unchanged count is stored once a minute.
+const COUNT_AGE_MAX: SignedDuration = SignedDuration::from_secs(90);
 
 /// The owed and failed steps of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
@@ -22,9 +26,12 @@ pub struct FollowUpReport {
     /// The Solr collections that hold documents from another schema, or may.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reindexes: Vec<ReindexReport>,
+    /// The schema changes after which searches can miss old documents, oldest first. They affect no state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advised_reindexes: Vec<ReindexReport>,
 }
 
-/// An owed reindex.
+/// An owed or advised reindex.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Withhold)]
 pub struct ReindexReport {
     #[public]
@@ -36,6 +43,9 @@ pub struct ReindexReport {
     /// The last count; `None` if there has been none.
     #[public]
     pub documents: Option<DocumentCount>,
+    /// Whether a step may rest on that count.
+    #[serde(skip)]
+    pub is_count_recent: bool,
     /// Why that count is not current, or why the reindex has not ended.
     pub obstacle: Option<String>,
     /// All of that in words.
@@ -57,15 +67,35 @@ impl ReindexReport {
             fields: reindex.formats.keys().cloned().collect(),
             commit: reindex.commit.clone(),
             documents: reindex.count,
+            is_count_recent: false,
             obstacle: reindex.obstacle.clone(),
             message: reindex.sentence().then(&age),
         }
+    }
+
+    /// Returns the report of an advised reindex. Even a daemon counts it rarely, so its count has its time.
+    pub fn of_advised(reindex: &Reindex) -> ReindexReport {
+        ReindexReport::of(reindex, DaemonPresence::None)
+    }
+
+    /// Returns the message of an advised reindex, with its fields; safe to print.
+    pub fn advice(&self) -> Phrase {
+        if self.fields.is_empty() {
+            return self.message.clone();
+        }
+        let fields = listed(&self.fields, NAMED_BRIEF_MAX);
+        phrase!("{} in {}", printable(&fields).into_owned(), self.message)
     }
 }
 
 impl FollowUpReport {
     /// Returns the report of a cluster that has the commit `current`.
-    pub fn of(stored: &FollowUps, current: Option<&Revision>, daemon: DaemonPresence) -> FollowUpReport {
+    pub fn of(
+        stored: &FollowUps,
+        current: Option<&Revision>,
+        daemon: DaemonPresence,
+        now: Timestamp,
+    ) -> FollowUpReport {
         // The health names a denied record, which need not hold a step that is due.
         let is_denied = stored.owed.fault().is_some_and(RecordFault::is_denied);
         let owed = if is_denied { None } else { stored.due(current) };
@@ -81,14 +111,34 @@ impl FollowUpReport {
                 .unwrap_or_default(),
             reindexes: stored
                 .owed_reindexes()
-                .map(|it| ReindexReport::of(it, daemon))
+                .map(|it| ReindexReport {
+                    is_count_recent: it
+                        .counted_at
+                        .is_some_and(|at| now.duration_since(at) < COUNT_AGE_MAX),
+                    ..ReindexReport::of(it, daemon)
+                })
+                .collect(),
+            advised_reindexes: stored
+                .advice
+                .changes
+                .iter()
+                .map(ReindexReport::of_advised)
                 .collect(),
         }
     }
 
-    /// Returns whether nothing is owed and nothing has failed.
+    /// Returns whether nothing is owed or advised, and nothing has failed.
     pub fn is_empty(&self) -> bool {
         *self == FollowUpReport::default()
+    }
+
+    /// Returns the same, apart from advice.
+    pub fn is_settled(&self) -> bool {
+        FollowUpReport {
+            advised_reindexes: Vec::new(),
+            ..self.clone()
+        }
+        .is_empty()
     }
 
     /// Returns the failure that has left an application with files that it refuses.

@@ -114,7 +114,7 @@ impl ReadingWithDrift {
             paused: version == Ok(ClusterVersion::Paused),
             pauses,
             verdict: shown_verdict(&observation),
-            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref(), records.daemon),
+            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref(), records.daemon, now),
             drift,
             ahead: None,
             files: None,

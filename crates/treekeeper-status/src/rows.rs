@@ -5,7 +5,7 @@
 
 use jiff::SignedDuration;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Phrase, SpanKind, listed, phrase};
+use treekeeper_model::{Phrase, SpanKind, counted, listed, phrase};
 use treekeeper_promotion::VerdictState;
 use treekeeper_sync::gate::Blocker;
 
@@ -24,6 +24,9 @@ pub const DAEMON_DOWN_HINT: &str =
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str =
     "Self-healing only reports the drift, because on_drift is \"never-overwrite\".";
+
+/// The label of the row of advised reindexes.
+pub const ADVICE: &str = "advice";
 
 /// The most contested znodes that a row names.
 const CONTESTED_SHOWN_MAX: usize = 10;
@@ -69,6 +72,7 @@ impl ClusterStatus {
         }
         rows.extend(self.verdict_rows(&rows));
         rows.extend(self.fault_rows());
+        rows.extend(self.advice_row());
         rows.extend(self.note_rows());
 
         let headline = self.headline(subject, rows.iter().find(|row| row.is_cause));
@@ -293,6 +297,20 @@ impl ClusterStatus {
             rows.extend(reading.after_sync.other_failures().map(reload));
         }
         rows
+    }
+
+    /// Returns the newest change after which searches can miss old documents, and counts the others.
+    fn advice_row(&self) -> Option<StatusRow> {
+        let (newest, others) = self.advised_reindexes().split_last()?;
+        let mut text = phrase!("reindex {}", newest.advice());
+        if !others.is_empty() {
+            text = phrase!(
+                "{}; {}: `treekeeper collections`",
+                text,
+                counted(others.len(), "earlier change")
+            );
+        }
+        Some(StatusRow::new(Topic::Aged, ADVICE, text))
     }
 
     fn note_rows(&self) -> Vec<StatusRow> {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use treekeeper_controller::store::follow_ups;
+use treekeeper_model::reindex::Reindex;
 use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_session::{self as zk, Session};
@@ -93,11 +94,13 @@ impl Inventory {
                     inventory.report.warnings.push(printable(&warning).into_owned());
                 }
                 let declaration = declared.iter().find(|it| it.name == live.name);
-                let reindex = stored
-                    .owed_reindexes()
-                    .find(|it| it.collection == live.name && SolrCloud::root_of(&it.configset) == *root);
+                let is_own =
+                    |it: &&Reindex| it.collection == live.name && SolrCloud::root_of(&it.configset) == *root;
+                let reindex = stored.owed_reindexes().find(is_own);
+                let advised = stored.advice.changes.iter().filter(is_own);
                 rows.push(CollectionRow {
                     reindex: reindex.map(|it| ReindexReport::of(it, DaemonPresence::None)),
+                    advised_reindexes: advised.map(ReindexReport::of_advised).collect(),
                     ..CollectionRow::live(live, had_core, declaration, &aliases)
                 });
             }

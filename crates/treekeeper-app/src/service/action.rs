@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::{SyncRequest, sync_request};
-use treekeeper_controller::steps::drop_owed;
+use treekeeper_controller::steps::{drop_advice, drop_owed};
 use treekeeper_controller::store::records;
 use treekeeper_controller::{self as controller, Runtime, rollback};
 use treekeeper_engine::{self as engine, Connection, Updates};
@@ -384,7 +384,11 @@ impl ClusterService {
 
         let mut dropped = None;
         if overrides.drop_reload {
-            let steps = drop_owed(run.connection.session(), &Safeguards::default()).await?;
+            let session = run.connection.session();
+            let steps = match drop_owed(session, &Safeguards::default()).await? {
+                None => drop_advice(session).await?,
+                steps => steps,
+            };
             let text = steps.map_or("No reload was owed.".to_owned(), |steps| {
                 format!("Dropped {steps}.")
             });

@@ -63,6 +63,7 @@ fn needs_watcher(observation: &ReadingWithRecords) -> bool {
         || ledger.due_follow_ups(&observation.follow_ups).is_some()
         || observation.follow_ups.known_skipped().is_some()
         || !observation.follow_ups.known_reindexes().is_empty()
+        || !observation.follow_ups.advice.changes.is_empty()
 }
 
 /// Returns the verdict on the newest deployment, once its watch and the response to it have ended.

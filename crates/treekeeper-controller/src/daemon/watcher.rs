@@ -98,6 +98,7 @@ impl<P: Process> Watcher<P> {
             .next
             .into_iter()
             .chain(timer.counts.until_next(service.runtime()))
+            .chain(timer.advice_counts.until_next(service.runtime()))
             .min();
         if let Some(receipt) = watched.retried {
             self.process.announce(Notice::Retried(receipt)).await;

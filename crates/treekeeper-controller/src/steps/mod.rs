@@ -23,6 +23,7 @@ use super::runtime::Runtime;
 use super::service::{Cancel, Round, Service, Session};
 use super::store::{follow_ups, ledger};
 
+pub use reindexes::drop_advice;
 pub use results::{commit_of, drop_owed};
 
 /// The pause after the first attempt, which doubles with each further one.

@@ -1,10 +1,12 @@
 //! The check of the owed reindexes. It needs no claim: a result is stored only if its record has not changed.
 
 use jiff::SignedDuration;
+use std::collections::BTreeSet;
+use treekeeper_model::advice::{ADVICE_PATH, AdvisedReindexes};
 use treekeeper_model::follow_up::{FollowUpStep, FollowUps, StepResult};
 use treekeeper_model::reindex::{HOW_TO_REINDEX, Reindex, Reindexes};
 use treekeeper_model::skipped::SkippedReplicas;
-use treekeeper_model::{Problem, printable};
+use treekeeper_model::{NAMED_MAX, Problem, listed, printable};
 use treekeeper_solr::{DueReindex, ReindexTerms};
 use treekeeper_sync::operation::Receipt;
 
@@ -18,11 +20,16 @@ use crate::store::{follow_ups, ledger, records};
 const COUNT_AGE_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 impl<S: Service> Steps<'_, S> {
-    /// Counts the old documents of each collection, and ends the reindexes that are done.
+    /// Counts the old documents of these owed and advised reindexes, and ends those that are done.
     ///
     /// # Errors
     /// Fails on NoAuth or a lost session.
-    pub async fn check_reindexes(&self, stored: &FollowUps, receipt: &mut Receipt) -> Result<(), Problem> {
+    pub async fn check_reindexes(
+        &self,
+        stored: &FollowUps,
+        [owed, advised]: [&[Reindex]; 2],
+        receipt: &mut Receipt,
+    ) -> Result<(), Problem> {
         // Until a collection has loaded its files, its new documents may still be old ones.
         let reloads = Vec::from_iter(stored.known_owed().iter().flat_map(|owed| owed.reloads()));
         let is_loaded = |reindex: &&Reindex| {
@@ -31,7 +38,7 @@ impl<S: Service> Steps<'_, S> {
                 .filter(|reload| reload.configset == reindex.configset);
             own.all(|reload| reload.done.contains(&reindex.collection))
         };
-        let loaded = Vec::from_iter(stored.known_reindexes().iter().filter(is_loaded));
+        let loaded = Vec::from_iter(owed.iter().chain(advised).filter(is_loaded));
         if loaded.is_empty() || stored.owed.fault().is_some() {
             return Ok(());
         }
@@ -42,6 +49,7 @@ impl<S: Service> Steps<'_, S> {
         }
         let due = Vec::from_iter(loaded.into_iter().map(|reindex| DueReindex {
             is_watched: ledger.is_judging(reindex.commit.as_ref()),
+            is_advised: advised.contains(reindex),
             reindex: reindex.clone(),
         }));
         let now = self.session.time();
@@ -85,14 +93,24 @@ impl<S: Service> Steps<'_, S> {
         {
             return Ok(());
         }
-        let change = |record: &mut Reindexes| {
+        let apply = |all: &mut Vec<Reindex>| {
             for (before, after) in &results.changes {
-                if let Some(place) = record.collections.iter().position(|it| it == before) {
-                    record.collections.splice(place..=place, after.clone());
+                if let Some(place) = all.iter().position(|it| it == before) {
+                    all.splice(place..=place, after.clone());
                 }
             }
         };
-        records::update(self.session, change).await.map(drop)
+        let has_changed = |all: &[Reindex]| results.changes.iter().any(|(before, _)| all.contains(before));
+        if has_changed(advised) {
+            update_advice(self.session, |record| apply(&mut record.changes)).await;
+        }
+        if has_changed(owed) {
+            records::update(self.session, |record: &mut Reindexes| {
+                apply(&mut record.collections)
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     /// Checks the reindexes after an operation, and adds those that remain to its warnings.
@@ -101,10 +119,15 @@ impl<S: Service> Steps<'_, S> {
         stored: &FollowUps,
         receipt: &mut Receipt,
     ) -> Result<(), Problem> {
+        self.check_reindexes(
+            stored,
+            [stored.known_reindexes(), &stored.advice.changes],
+            receipt,
+        )
+        .await?;
         if stored.known_reindexes().is_empty() {
             return Ok(());
         }
-        self.check_reindexes(stored, receipt).await?;
 
         let left = follow_ups::read(self.session, None).await?;
         for reindex in left.owed_reindexes() {
@@ -128,8 +151,15 @@ pub(super) async fn note_reloads(
         if let FollowUpStep::Reload(reload) = step {
             reloads.push(reload.clone());
             reload.breaking.clear();
+            reload.advised.clear();
             reload.bounds.clear();
         }
+    }
+    if !stored.advice.changes.is_empty() || reloads.iter().any(|reload| !reload.advised.is_empty()) {
+        update_advice(session, |record| {
+            reloads.iter().for_each(|reload| record.note_reload(reload))
+        })
+        .await;
     }
     if stored.known_reindexes().is_empty() && reloads.iter().all(|reload| reload.breaking.is_empty()) {
         return Ok(());
@@ -146,4 +176,30 @@ pub(super) async fn note_reloads(
         }
     };
     records::update(session, change).await.map(drop)
+}
+
+/// Changes the advised reindexes. A failure is only logged, since no operation depends on them.
+async fn update_advice(session: &impl ClusterClient, change: impl Fn(&mut AdvisedReindexes)) {
+    if let Err(problem) = records::update(session, change).await {
+        session
+            .runtime()
+            .warn(&format!("cannot record the advised reindexes: {problem}"));
+    }
+}
+
+/// Gives up the advised reindexes, and returns their names if there were any.
+///
+/// # Errors
+/// Fails on NoAuth or a lost session.
+pub async fn drop_advice(session: &impl ClusterClient) -> Result<Option<String>, Problem> {
+    let advice = follow_ups::read(session, None).await?.advice;
+    if advice.changes.is_empty() {
+        return Ok(None);
+    }
+    session.delete(ADVICE_PATH).await?;
+    let collections = BTreeSet::from_iter(advice.changes.iter().map(|it| printable(&it.collection)));
+    Ok(Some(format!(
+        "the advised reindex of {}",
+        listed(&Vec::from_iter(collections), NAMED_MAX)
+    )))
 }

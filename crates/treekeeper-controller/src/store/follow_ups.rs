@@ -1,5 +1,6 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
+use treekeeper_model::advice::{ADVICE_PATH, AdvisedReindexes};
 use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FollowUps, OWED_PREFIX};
 use treekeeper_model::reindex::REINDEX_PATH;
@@ -23,6 +24,7 @@ pub async fn observe<C: ClusterClient>(session: &C, names: Option<&[String]>) ->
                 log: fault.clone().into(),
                 skipped: fault.clone().into(),
                 reindexes: fault.into(),
+                advice: AdvisedReindexes::default(),
             })
         }
         read => Ok(read?),
@@ -46,6 +48,14 @@ pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Re
     let mut records = Vec::new();
     for name in names {
         let path = format!("{OWN_PATH}/{name}");
+        if path == ADVICE_PATH {
+            let node = match session.get(&path).await {
+                Err(error) if C::is_denied(&error) => None,
+                read => read?,
+            };
+            let advice = node.map(|node| Observed::<AdvisedReindexes>::parse(ADVICE_PATH, &node.data));
+            stored.advice = advice.and_then(|it| it.known().ok().cloned()).unwrap_or_default();
+        }
         if ![FAILURES_PATH, SKIPPED_PATH, REINDEX_PATH].contains(&&path[..]) && !path.starts_with(OWED_PREFIX)
         {
             continue;

@@ -13,6 +13,11 @@ const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_mins(5);
 
+/// An advised reindex can take months, so its pause is this fraction of the age of the newest change.
+const AGE_DIVISOR: u32 = 10;
+const ADVISED_PAUSE_MIN: Duration = Duration::from_secs(30);
+const ADVISED_PAUSE_MAX: Duration = Duration::from_hours(1);
+
 /// A watcher's memory of the last count: its end, and the pause after it.
 #[derive(Debug, Default)]
 pub struct CountTimer(Mutex<Option<(Moment, Duration)>>);
@@ -32,6 +37,14 @@ impl CountTimer {
     pub(super) fn note(&self, took: Duration, runtime: &impl Runtime) {
         let pause = (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
         *self.lock() = Some((runtime.now(), pause));
+    }
+
+    /// Records that a count of these advised reindexes has ended.
+    pub(super) fn note_advised(&self, advised: &[Reindex], took: Duration, runtime: &impl Runtime) {
+        let newest = advised.iter().filter_map(|reindex| reindex.broken_at).max();
+        let age = newest.map(|at| runtime.time().duration_since(at).unsigned_abs());
+        let pause = (age.unwrap_or_default() / AGE_DIVISOR).max(took * PAUSE_FACTOR);
+        *self.lock() = Some((runtime.now(), pause.clamp(ADVISED_PAUSE_MIN, ADVISED_PAUSE_MAX)));
     }
 
     /// Returns the time until the next count; `None` if the last step has seen no reindex.

@@ -10,7 +10,9 @@ mod undone;
 
 use std::time::Duration;
 
+use self::count_timer::CountTimer;
 use treekeeper_model::follow_up::FollowUps;
+use treekeeper_model::reindex::Reindex;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{ClusterVersion, Failure, Observed, Problem, Revision, Zxid};
 use treekeeper_promotion::{CheckTimes, HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
@@ -128,12 +130,13 @@ impl<'a, S: Service> Watch<'a, S> {
         stored: &FollowUps,
     ) -> Result<Option<Box<Receipt>>, Problem> {
         let runtime = self.service.runtime();
-        let reindexes = if self.settings.has_steps {
-            stored.known_reindexes()
-        } else {
-            &[]
+        let due = |all, timer: &CountTimer| {
+            let all: &[Reindex] = if self.settings.has_steps { all } else { &[] };
+            if timer.is_due(all, runtime) { all } else { &[] }
         };
-        if !self.timer.counts.is_due(reindexes, runtime) {
+        let owed = due(stored.known_reindexes(), &self.timer.counts);
+        let advised = due(&stored.advice.changes[..], &self.timer.advice_counts);
+        if owed.is_empty() && advised.is_empty() {
             return Ok(None);
         }
 
@@ -145,8 +148,16 @@ impl<'a, S: Service> Watch<'a, S> {
         };
         let began = runtime.now();
         let mut receipt = Box::<Receipt>::default();
-        self.unless(steps.check_reindexes(stored, &mut receipt)).await?;
-        self.timer.counts.note(runtime.since(began), runtime);
+        self.unless(steps.check_reindexes(stored, [owed, advised], &mut receipt))
+            .await?;
+        if !owed.is_empty() {
+            self.timer.counts.note(runtime.since(began), runtime);
+        }
+        if !advised.is_empty() {
+            self.timer
+                .advice_counts
+                .note_advised(advised, runtime.since(began), runtime);
+        }
         Ok(Some(receipt).filter(|it| !it.follow_up.reloaded.is_empty()))
     }
 

@@ -18,6 +18,7 @@ use crate::runtime::Runtime;
 pub struct CheckTimer {
     sighting: Mutex<Option<Sighting>>,
     pub counts: CountTimer,
+    pub advice_counts: CountTimer,
 }
 
 /// The first reading of a check.

@@ -187,6 +187,9 @@ fn reindexes(sampler: &mut Sampler, status: &ClusterStatus) {
     for (name, old) in old {
         sampler.add("reindex_old_documents", help, &[("collection", name)], gauge(old));
     }
+
+    let help = "Schema changes after which searches can miss old documents";
+    sampler.gauge("reindexes_advised", help, status.advised_reindexes().len());
 }
 
 /// Adds the number of hosts in each state.
@@ -324,6 +327,7 @@ mod tests {
         treekeeper_reconcile_total{outcome="blocked"} 0
         treekeeper_reconcile_total{outcome="failed"} 0
         treekeeper_reconcile_total{outcome="succeeded"} 0
+        treekeeper_reindexes_advised 0
         treekeeper_reindexes_owed 0
         treekeeper_stage_commits_waiting{stage="prod"} 0
         treekeeper_stage_oldest_waiting_seconds{stage="prod"} 0
@@ -403,6 +407,7 @@ mod tests {
                 fields: Vec::new(),
                 commit: None,
                 documents: Some(Default::default()),
+                is_count_recent: true,
                 obstacle: None,
                 message: Default::default(),
             });

@@ -1,11 +1,13 @@
 //! The formats of treekeeper's own znodes, and the result of reading them.
 
+pub mod advice;
 pub mod audit;
 pub mod backup;
 pub mod cluster;
 pub mod deleted_acls;
 pub mod fleet_stop;
 pub mod follow_up;
+mod follow_up_reload;
 pub mod hardening;
 pub mod history;
 pub mod lock_queue;

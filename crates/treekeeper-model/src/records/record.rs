@@ -79,6 +79,15 @@ pub const REINDEXES: Declaration = declare(
     "/treekeeper/follow-up-reindex",
     "delete /treekeeper/follow-up-reindex; the cluster then loses its record of owed reindexes",
 );
+
+/// The advised reindexes.
+pub const ADVICE: Declaration = Declaration {
+    is_replaceable: true,
+    ..declare(
+        "/treekeeper/follow-up-advice",
+        "delete /treekeeper/follow-up-advice; the cluster then loses its list of advised reindexes",
+    )
+};
 /// The undelivered notifications.
 pub const OUTBOX: Declaration = Declaration {
     is_replaceable: true,
@@ -116,7 +125,7 @@ const fn declare(path: &'static str, recovery: &'static str) -> Declaration {
 /// Returns the declaration of the record at a path.
 pub fn declared_at(path: &str) -> Option<Declaration> {
     let all = [
-        LEDGER, PAUSES, SAFEGUARDS, REWIND, FAILURES, SKIPPED, REINDEXES, OUTBOX, HEALS, ROLLOUT,
+        LEDGER, PAUSES, SAFEGUARDS, REWIND, FAILURES, SKIPPED, REINDEXES, ADVICE, OUTBOX, HEALS, ROLLOUT,
     ];
     all.into_iter().find(|declared| declared.path == path)
 }

@@ -131,15 +131,7 @@ impl Reindexes {
             }
         }
         for reindex in &mut self.collections {
-            if reindex.configset != *configset {
-                continue;
-            }
-            reindex.reloads = reindex.reloads.saturating_add(1);
-            reindex.obstacle = None;
-            for (shard, bound) in bounds.get(&reindex.collection).into_iter().flatten() {
-                // An earlier attempt has the lower bound.
-                reindex.bounds.entry(shard.clone()).or_insert(*bound);
-            }
+            reindex.note_reload(configset, bounds);
         }
     }
 
@@ -150,9 +142,10 @@ impl Reindexes {
         change: &BreakingChange,
         broken_at: Option<Timestamp>,
     ) {
-        let is_same =
-            |it: &Reindex| it.collection == collection && it.configset.parent() == configset.parent();
-        let older = self.collections.extract_if(.., |it| is_same(it)).last();
+        let older = self
+            .collections
+            .extract_if(.., |it| it.is_of(configset, collection))
+            .last();
         let (mut formats, mut batches, was_confirmed) = older
             .filter(Reindex::is_owed)
             .map(|older| (older.formats, older.batches, older.is_confirmed))
@@ -165,23 +158,10 @@ impl Reindexes {
             }
         }
         self.collections.push(Reindex {
-            collection: collection.to_owned(),
-            configset: configset.clone(),
-            kind: change.kind,
-            commit: change.commit.clone(),
             formats,
             batches,
-            broken_at,
-            bounds: Marks::new(),
-            is_marked_late: false,
-            reloads: 0,
             is_confirmed: was_confirmed || !change.unconfirmed.contains(collection),
-            handler: None,
-            count: None,
-            counted_at: None,
-            documents_max: 0,
-            obstacle: None,
-            refilled_at: None,
+            ..Reindex::new(configset, collection, change, broken_at)
         });
         self.collections
             .sort_by(|one, other| one.collection.cmp(&other.collection));
@@ -189,6 +169,52 @@ impl Reindexes {
 }
 
 impl Reindex {
+    /// Returns the reindex of one change, before any count.
+    pub(super) fn new(
+        configset: &ZnodePath,
+        collection: &str,
+        change: &BreakingChange,
+        broken_at: Option<Timestamp>,
+    ) -> Reindex {
+        Reindex {
+            collection: collection.to_owned(),
+            configset: configset.clone(),
+            kind: change.kind,
+            commit: change.commit.clone(),
+            formats: change.formats.clone(),
+            batches: Vec::new(),
+            broken_at,
+            bounds: Marks::new(),
+            is_marked_late: false,
+            reloads: 0,
+            is_confirmed: false,
+            handler: None,
+            count: None,
+            counted_at: None,
+            documents_max: 0,
+            obstacle: None,
+            refilled_at: None,
+        }
+    }
+
+    /// Returns whether this is about a collection of the Solr that has a configset.
+    pub(super) fn is_of(&self, configset: &ZnodePath, collection: &str) -> bool {
+        self.collection == collection && self.configset.parent() == configset.parent()
+    }
+
+    /// Records an attempt at the reload of a configset, after which the schema may be another one.
+    pub(super) fn note_reload(&mut self, configset: &ZnodePath, bounds: &BTreeMap<String, Marks>) {
+        if self.configset != *configset {
+            return;
+        }
+        self.reloads = self.reloads.saturating_add(1);
+        self.obstacle = None;
+        for (shard, bound) in bounds.get(&self.collection).into_iter().flatten() {
+            // An earlier attempt has the lower bound.
+            self.bounds.entry(shard.clone()).or_insert(*bound);
+        }
+    }
+
     /// Returns whether the collection is not known to be free of old documents.
     pub fn is_owed(&self) -> bool {
         self.refilled_at.is_none()

@@ -38,6 +38,9 @@ pub struct CollectionRow {
     /// The reindex that is owed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reindex: Option<ReindexReport>,
+    /// The schema changes after which searches can miss old documents, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub advised_reindexes: Vec<ReindexReport>,
 }
 
 /// How a collection compares with its declaration. Sizes are not compared.
@@ -90,6 +93,7 @@ impl CollectionRow {
             active_replicas,
             aliases: own.map(|(alias, _)| alias.clone()).collect(),
             reindex: None,
+            advised_reindexes: Vec::new(),
         }
     }
 
@@ -109,6 +113,7 @@ impl CollectionRow {
             active_replicas: 0,
             aliases: Vec::new(),
             reindex: None,
+            advised_reindexes: Vec::new(),
         }
     }
 
@@ -172,9 +177,17 @@ impl CollectionsReport {
             ];
             rows.push(cells);
         }
-        if self.collections.iter().all(|row| row.reindex.is_none()) {
-            return table(rows.into_iter().map(|[cells @ .., _]| cells).collect::<Vec<_>>());
+        let mut text = if self.collections.iter().all(|row| row.reindex.is_none()) {
+            table(rows.into_iter().map(|[cells @ .., _]| cells).collect::<Vec<_>>())
+        } else {
+            table(rows)
+        };
+
+        let advised = Vec::from_iter(self.collections.iter().flat_map(|row| &row.advised_reindexes));
+        if !advised.is_empty() {
+            text += "\nSearches can miss old documents until you reindex them:\n";
+            text.extend(advised.iter().map(|it| format!("  {}\n", it.advice())));
         }
-        table(rows)
+        text
     }
 }

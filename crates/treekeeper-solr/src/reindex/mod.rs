@@ -27,6 +27,8 @@ pub struct DueReindex {
     pub reindex: Reindex,
     /// Whether the health checks that judge its commit still run.
     pub is_watched: bool,
+    /// Whether it is only advised, and so needs no reload.
+    pub is_advised: bool,
 }
 
 /// The circumstances of a check.
@@ -57,7 +59,12 @@ pub async fn check_reindexes(
     let mut silence = clouds.as_ref().err().cloned();
     let mut results = ReindexResults::default();
 
-    for DueReindex { reindex, is_watched } in due {
+    for DueReindex {
+        reindex,
+        is_watched,
+        is_advised,
+    } in due
+    {
         // Without its configset, there is no cloud, and no collection either.
         let absent = SolrCloud::default();
         let cloud = clouds.iter().find_map(|all| all.get(&reindex.configset));
@@ -81,7 +88,11 @@ pub async fn check_reindexes(
                     collection,
                     terms,
                 };
-                check.run(&mut next, *is_watched, &mut results).await
+                if *is_advised {
+                    check.advise(&mut next).await
+                } else {
+                    check.run(&mut next, *is_watched, &mut results).await
+                }
             }
         };
 
@@ -148,6 +159,23 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         }
         reindex.count = Some(DocumentCount { old: 0, total });
         Ok(total < reindex.documents_max && (total == 0 || has_just_grown(reindex, self.terms.now)))
+    }
+
+    /// Updates an advised reindex, and returns whether old documents remain.
+    async fn advise(&self, reindex: &mut Reindex) -> Result<bool, Uncounted> {
+        if self.recount(reindex).await?.is_some() {
+            return Ok(true);
+        }
+
+        let (schema, index) = self.read(reindex, false).await?;
+        reindex
+            .formats
+            .retain(|field, _| schema.may_have_values(&index, field));
+        if reindex.formats.is_empty() {
+            return Ok(false);
+        }
+        let analyses = schema.analyses(&reindex.formats).ok_or_else(unreadable_schema)?;
+        Ok(self.mark_and_count(reindex, &schema, &analyses, &index).await? > 0)
     }
 
     /// Updates the count, and returns whether the index is known to hold nothing from another schema.
@@ -303,7 +331,7 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
 async fn count(documents: &Documents<'_, impl Nodes>, reindex: &mut Reindex) -> Result<u64, Uncounted> {
     let mut old = 0;
     let mut after = Marks::new();
-    for Batch { formats, marks } in &reindex.batches {
+    for Batch { formats, marks, .. } in &reindex.batches {
         if outdated(formats, &reindex.formats).next().is_some() {
             old += documents.between(&after, marks).await?;
         }

@@ -65,6 +65,11 @@ impl Analyzer {
         self.steps.iter().any(|(name, _)| name == "tokenizer keyword")
     }
 
+    /// Returns the digest of all steps and their files.
+    pub(crate) fn digest(&self) -> u64 {
+        digest(&self.steps)
+    }
+
     /// Reads the first analyzer that has one of these types.
     fn of(field_type: &Element, types: [Option<&str>; 3], resources: &mut Resources<'_>) -> Analyzer {
         let mut analyzer = Analyzer::default();

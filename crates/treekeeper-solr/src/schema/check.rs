@@ -53,6 +53,8 @@ pub struct SchemaCheck {
     unjudged_files: Vec<String>,
     /// Whether a part of a schema is decrypted, so that findings must not quote it.
     is_secret: bool,
+    /// Whether a schema reads a decrypted file, of which no digest may be stored.
+    reads_secret: bool,
 }
 
 impl SchemaCheck {
@@ -82,6 +84,7 @@ impl SchemaCheck {
             unjudged: BTreeSet::new(),
             unjudged_files: Vec::new(),
             is_secret: false,
+            reads_secret: false,
         }
     }
 
@@ -132,6 +135,10 @@ impl SchemaCheck {
             }
         }
 
+        check.reads_secret = resources
+            .iter()
+            .flat_map(|it| &it.used)
+            .any(|file| is_secret(file));
         if check.is_secret && !check.unjudged.is_empty() {
             check.unjudged = [ENCRYPTED.to_owned()].into();
         }
@@ -242,6 +249,32 @@ impl SchemaCheck {
                 kind: Kind::Sync,
                 commit: None,
             });
+        }
+        changes
+    }
+
+    /// Returns the changes after which searches can miss old documents, as those of a plain sync without a commit.
+    pub(crate) fn advised_changes(&self) -> Vec<BreakingChange> {
+        if self.is_repair || self.is_secret || self.reads_secret {
+            return Vec::new();
+        }
+
+        let mut changes = Vec::new();
+        for comparison in self.comparisons.iter().filter(|it| !it.is_assumed) {
+            let collections: BTreeSet<String> = self.users.naming(&comparison.own).cloned().collect();
+            let mut fields = comparison.analyzed_differently();
+            if fields.len() * collections.len() > RECORDED_FIELDS_MAX {
+                fields = [WHOLE_SCHEMA.to_owned()].into();
+            }
+            if !fields.is_empty() {
+                changes.push(BreakingChange {
+                    collections,
+                    unconfirmed: BTreeSet::new(),
+                    formats: comparison.old_analyses(fields),
+                    kind: Kind::Sync,
+                    commit: None,
+                });
+            }
         }
         changes
     }

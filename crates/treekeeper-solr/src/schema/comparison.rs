@@ -8,7 +8,7 @@ use super::definition::Schema;
 use super::field::{Family, Field};
 use super::finding::{Contradiction, Effect, FindingKind, Holders, SchemaChange};
 use super::form::Form;
-use super::formats::UNIQUE_KEY;
+use super::formats::{COPIED_TO, UNIQUE_KEY};
 use super::index::{Index, Indexes};
 use super::resources::Resources;
 use super::unjudged::{self, Parts};
@@ -184,6 +184,26 @@ impl Comparison {
     /// Returns the formats of these fields in the old schema.
     pub(crate) fn old_formats(&self, fields: BTreeSet<String>) -> Formats {
         self.old.formats(fields)
+    }
+
+    /// Returns the fields and the new `copyField` rules whose terms old documents lack.
+    pub(crate) fn analyzed_differently(&self) -> BTreeSet<String> {
+        let subjects = |effect| {
+            let changes = self.changes.iter().filter(|change| change.effect == effect);
+            BTreeSet::from_iter(changes.map(|change| change.subject.clone()))
+        };
+        let sources = subjects(Effect::LacksCopies);
+        let rules = self.new.copies.difference(&self.old.copies);
+        let rules = rules.filter(|(source, _)| sources.contains(source));
+
+        let mut all = subjects(Effect::NeedsReindex);
+        all.extend(rules.map(|(source, destination)| format!("{source}{COPIED_TO}{destination}")));
+        all
+    }
+
+    /// Returns how the old schema makes the terms of these fields and rules.
+    pub(crate) fn old_analyses(&self, fields: BTreeSet<String>) -> Formats {
+        self.old.analyses(fields)
     }
 
     /// Returns whether segments show the change of a field.

@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 use treekeeper_model::hex;
 use treekeeper_model::reindex::Formats;
 
+use super::changes::VALUE_PROPERTIES;
 use super::definition::Schema;
 use super::field::{Family, Field, VECTOR_PROPERTIES};
 use super::index::Index;
@@ -23,6 +24,9 @@ use crate::xml::FileSet;
 pub(super) const UNIQUE_KEY: &str = "(uniqueKey)";
 /// Stands for all fields, if their names are secret or too many.
 pub(super) const WHOLE_SCHEMA: &str = "(schema)";
+
+/// Joins the source and the destination in the name of a `copyField` rule.
+pub(super) const COPIED_TO: &str = " -> ";
 
 const HIDDEN: &str = "?";
 
@@ -48,8 +52,31 @@ impl LiveSchema {
     /// Returns the present formats of the same fields; `None` if one may be in a part that cannot be read.
     pub fn formats(&self, earlier: &Formats) -> Option<Formats> {
         let formats = self.schema.formats(earlier.keys().cloned());
-        let is_complete = self.schema.gaps.is_empty() || formats.values().all(|format| !format.is_empty());
-        (is_complete && !self.schema.fields.is_empty()).then_some(formats)
+        self.is_complete(&formats).then_some(formats)
+    }
+
+    /// Like [`LiveSchema::formats`], for the way in which the terms of fields and `copyField` rules are made.
+    pub fn analyses(&self, earlier: &Formats) -> Option<Formats> {
+        let analyses = self.schema.analyses(earlier.keys().cloned());
+        self.is_complete(&analyses).then_some(analyses)
+    }
+
+    fn is_complete(&self, formats: &Formats) -> bool {
+        let has_all = self.schema.gaps.is_empty() || formats.values().all(|format| !format.is_empty());
+        has_all && !self.schema.fields.is_empty()
+    }
+
+    /// Returns whether the documents of an index can have values for a field, or for a `copyField` rule.
+    pub(crate) fn may_have_values(&self, index: &Index, field: &str) -> bool {
+        let is_held = |field| index.fields.keys().any(|name| self.covers(field, name));
+        match field.split_once(COPIED_TO) {
+            _ if index.gap.is_some() => true,
+            // Segments do not list a source that is only copied, and its pattern also matches declared fields.
+            Some((source, _)) => {
+                source.contains('*') || self.schema.written(source).is_none() || is_held(source)
+            }
+            None => is_held(field),
+        }
     }
 
     /// Returns whether a segment holds one of these fields in another form than the schema gives it.
@@ -96,6 +123,31 @@ impl Schema {
         fields.into_iter().map(with_format).collect()
     }
 
+    /// Returns digests of how the terms of these fields, patterns, rules and stand-ins are made.
+    pub fn analyses(&self, fields: impl IntoIterator<Item = String>) -> Formats {
+        let with_analysis = |field: String| (field.clone(), self.analysis(&field));
+        fields.into_iter().map(with_analysis).collect()
+    }
+
+    fn analysis(&self, field: &str) -> String {
+        if let Some((source, destination)) = field.split_once(COPIED_TO) {
+            let is_copied = self.copies.contains(&(source.to_owned(), destination.to_owned()));
+            return if is_copied { "copied" } else { "" }.to_owned();
+        }
+        if field != WHOLE_SCHEMA {
+            return self.written(field).map(analysis_of).unwrap_or_default();
+        }
+
+        let fields = self
+            .names()
+            .filter_map(|name| Some(format!("{name} {}", analysis_of(self.written(name)?))));
+        let rules = self
+            .copies
+            .iter()
+            .map(|(source, destination)| format!("{source} {destination}"));
+        digest(&Vec::from_iter(fields.chain(rules)))
+    }
+
     fn format(&self, field: &str) -> String {
         let parts = match field {
             UNIQUE_KEY => vec![
@@ -130,6 +182,16 @@ fn format_of(field: &Field) -> String {
         digest(&form.properties().map(|(_, value)| value))
     });
     format!("{form}.{}", digest(&values))
+}
+
+fn analysis_of(field: &Field) -> String {
+    let mut parts = Vec::from(VALUE_PROPERTIES.map(|name| field.property(name).to_ascii_lowercase()));
+    if field.is("multiValued") {
+        parts.push(field.property("positionIncrementGap").to_owned());
+    }
+    parts.push(field.is("indexed").to_string());
+    parts.push(field.field_type.analyzer.digest().to_string());
+    digest(&parts)
 }
 
 fn digest(parts: &[String]) -> String {

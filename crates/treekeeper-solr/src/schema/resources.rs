@@ -1,9 +1,10 @@
 //! Digests of files and elements that do not depend on comments or formatting.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use sha2::{Digest, Sha256};
 use treekeeper_formats::entities::resolve;
 
 use crate::loader::Loader;
@@ -115,11 +116,24 @@ pub(super) fn outline(element: &Element, of_child: &impl Fn(&Element) -> Option<
     digest((&element.name, attributes, words, children))
 }
 
-/// Returns a digest that is valid within one process.
+/// Returns a digest. Advised reindexes store it, so it must not depend on the standard library's choice of a hash.
 pub(super) fn digest(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = StableHasher(Sha256::new());
     value.hash(&mut hasher);
     hasher.finish()
+}
+
+struct StableHasher(Sha256);
+
+impl Hasher for StableHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        let all = self.0.clone().finalize();
+        u64::from_be_bytes(std::array::from_fn(|place| all[place]))
+    }
 }
 
 fn entries(data: &[u8], syntax: Syntax) -> Vec<&[u8]> {

@@ -203,8 +203,9 @@ impl Situation<'_> {
                 "count the old documents again with a sync of",
             ));
         }
-        let has_old_documents =
-            |it: &&ReindexReport| it.obstacle.is_none() && it.documents.is_some_and(|count| count.old > 0);
+        let has_old_documents = |it: &&ReindexReport| {
+            it.is_count_recent && it.obstacle.is_none() && it.documents.is_some_and(|count| count.old > 0)
+        };
         let names = Vec::from_iter(owed.iter().filter(has_old_documents).map(|it| &it.collection));
         if !names.is_empty() {
             let names = listed(&names, NAMED_MAX);
@@ -220,7 +221,7 @@ impl Situation<'_> {
         if owed.iter().any(|it| it.obstacle.is_some()) {
             return Some(Step::new(
                 Decide,
-                "remove the cause that keeps the daemon from checking the reindex",
+                "remove the cause that keeps the reindex from ending",
             ));
         }
         Some(Step::new(

@@ -15,7 +15,7 @@ use treekeeper_report::hosts::RolloutReport;
 use treekeeper_report::status::condensed;
 use treekeeper_status::hosts::HostState;
 use treekeeper_status::reading::HostReport;
-use treekeeper_status::{Busy, ClusterStatus, Kind, ReindexReport, StatusRows, Topic};
+use treekeeper_status::{ADVICE, Busy, ClusterStatus, Kind, ReindexReport, StatusRows, Topic};
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -208,6 +208,11 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
             Topic::Hold if row.is_cause => cause = Some((row.label, row.text)),
             _ if row.is_cause => cause = Some(("cause", row.text)),
             Topic::NextCommit if row.label == "blocked" => reasons.push(row.text),
+            // A page has room for all of them.
+            _ if row.label == ADVICE => {
+                let newest = report.advised_reindexes().iter().rev().take(super::ROWS_MAX);
+                facts.extend(newest.map(|it| (ADVICE, phrase!("reindex {}", it.advice()))));
+            }
             _ => facts.push((row.label, row.text)),
         }
         if row.code == Some(Code::CONFLICT) {

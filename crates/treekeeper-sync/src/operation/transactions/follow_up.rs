@@ -17,12 +17,12 @@ impl Assembler<'_> {
     pub fn owing(&self, plan: &Plan, place: &str) -> Option<Op> {
         let kind = self.kind();
         let mut reloads = self.checked.solr.effect.owed.clone();
-        for change in reloads.iter_mut().flat_map(|reload| &mut reload.breaking) {
-            change.kind = kind;
-            change.commit = self.deployment.map(|it| it.target.revision.clone());
-        }
         for reload in &mut reloads {
-            reload.broken_at = (!reload.breaking.is_empty()).then_some(self.now);
+            for change in reload.breaking.iter_mut().chain(&mut reload.advised) {
+                change.kind = kind;
+                change.commit = self.deployment.map(|it| it.target.revision.clone());
+                reload.broken_at = Some(self.now);
+            }
         }
         let mut steps = Vec::from_iter(reloads.into_iter().map(FollowUpStep::Reload));
 

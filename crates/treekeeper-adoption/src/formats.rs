@@ -63,6 +63,8 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
                     .map(|kind| (glob_of(kind.suffix), Format::Yaml, "yaml")),
             )
             .collect(),
+        // Solr's JSON is lenient, and is checked without a rule.
+        System::Solr => by_name.filter(|(_, format, _)| *format != Format::Json).collect(),
         _ => Vec::from_iter(by_name),
     };
 

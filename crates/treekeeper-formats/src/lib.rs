@@ -6,6 +6,7 @@
 
 pub mod entities;
 pub mod graph;
+pub mod lenient_json;
 pub mod outline;
 pub mod properties;
 pub mod snakeyaml;

@@ -209,6 +209,18 @@ impl ChangedConfigsets {
         checks
     }
 
+    /// Returns the note of a review that changes configsets; safe to print.
+    pub fn unloaded_note(&self, desired: &DesiredTree) -> Option<String> {
+        let paths = self.0.iter().map(|configset| &configset.path);
+        let of_solr = paths.filter(|path| desired.tree.find(&path.join(CONFIG_FILE)).is_some());
+        let names = Vec::from_iter(of_solr.map(|path| printable(path.name())));
+        let note = format!(
+            "no Solr has loaded {}; a review finds only some faults",
+            listed(&names, NAMED_REVIEW_MAX)
+        );
+        (!names.is_empty()).then_some(note)
+    }
+
     /// Returns the warnings of a plan against a snapshot, which has no collections.
     pub fn unchecked_warnings(&self, live: &LiveTree) -> impl Iterator<Item = String> {
         let schemas = self.0.iter().flat_map(|configset| {

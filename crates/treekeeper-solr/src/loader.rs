@@ -96,6 +96,9 @@ impl<'a> Loader<'a> {
         }
         let Some(data) = self.files.0.get(file) else {
             self.gap(format!("{file} is missing or unreadable"), None);
+            if !self.open.is_empty() {
+                self.xml.missing.push(file.to_owned());
+            }
             return None;
         };
 
@@ -239,6 +242,7 @@ impl<'a> Loader<'a> {
                 self.check_limits(depth)?;
             }
             let (file, at) = source.origin(next.at);
+            let missing_before = self.xml.missing.len();
             let mut element = Element {
                 name: next.name,
                 attributes: next.attributes,
@@ -250,6 +254,8 @@ impl<'a> Loader<'a> {
                 at,
             };
             if next.namespace.as_deref() == Some(XINCLUDE) && element.name == "include" {
+                // Solr reads the includes within a fallback only if it needs that.
+                self.xml.missing.truncate(missing_before);
                 siblings.extend(self.include(element, depth));
                 continue;
             }

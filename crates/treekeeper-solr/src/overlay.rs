@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::replace;
 
 use serde_json::Value;
-use treekeeper_formats::{Document, Format};
+use treekeeper_formats::{Document, Format, lenient_json};
 
 use super::xml::{Element, FileSet};
 
@@ -71,9 +71,10 @@ impl Properties {
     }
 }
 
-/// Parses a JSON file; `None` if it is missing or is not strict JSON.
+/// Parses a JSON file; `None` if it is missing or Solr cannot parse it.
 pub(super) fn json(files: &FileSet, file: &str) -> Option<Value> {
-    serde_json::from_str(&Document::new(files.0.get(file)?, Format::Json).text).ok()
+    let document = Document::new(files.0.get(file)?, Format::Json);
+    serde_json::from_str(&lenient_json::strict(&document.text)).ok()
 }
 
 /// Returns the plugins and settings of the overlay, and the parameter sets.

@@ -21,6 +21,8 @@ pub(super) struct Xml {
     pub gaps: Gaps,
     /// The files with a syntax error that no missing DTD explains.
     pub malformed: BTreeSet<String>,
+    /// The missing files that it includes without a fallback, or reads as entities.
+    pub missing: Vec<String>,
 }
 
 /// The reasons why parts of a document are unknown, each with the data of that part if there is any.

@@ -14,7 +14,7 @@ use crate::documents::Documents;
 use crate::xml::{Element, Xml};
 
 /// The attributes of field types and analyzers that name files.
-const FILE_ATTRIBUTES: [&str; 12] = [
+const FILE_ATTRIBUTES: [&str; 15] = [
     "words",
     "synonyms",
     "protected",
@@ -27,6 +27,15 @@ const FILE_ATTRIBUTES: [&str; 12] = [
     "affix",
     "enumsConfig",
     "custom",
+    "currencyConfig",
+    "hyphenator",
+    "patternFile",
+];
+
+/// The plugins of the configuration that read a file when they are loaded, each with the setting that names it.
+const FILE_SETTINGS: [(&str, &str); 2] = [
+    ("QueryElevationComponent", "config-file"),
+    ("ScriptUpdateProcessorFactory", "script"),
 ];
 
 /// Returns the faults of a configuration that is used with this schema.
@@ -172,6 +181,26 @@ pub(super) fn missing_files<'a>(xml: &'a Xml, documents: &Documents) -> Vec<Cont
                     &file,
                     "not in the configset, but a field type reads it",
                 ));
+            }
+        }
+    }
+    found
+}
+
+/// Returns the files that the plugins of a configuration name and the configset lacks.
+pub(super) fn missing_plugin_files<'a>(config: &SolrConfig<'a>) -> Vec<Contradiction<'a>> {
+    let mut found = Vec::new();
+    for plugin in config
+        .elements()
+        .filter(|it| it.is_enabled() && it.attribute("startup") != Some("lazy"))
+    {
+        let settings = FILE_SETTINGS.iter().filter(|(class, _)| *class == plugin.class());
+        for setting in settings.filter_map(|(_, name)| plugin.setting(name)) {
+            if let Some(file) =
+                resolve("", &setting.text).filter(|file| !file.is_empty() && !config.documents.has(file))
+            {
+                let cause = format!("not in the configset, but {} reads it", plugin.label());
+                found.push(Contradiction::new(setting, Effect::FailsToLoad, &file, cause));
             }
         }
     }

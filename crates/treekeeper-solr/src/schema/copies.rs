@@ -40,6 +40,10 @@ pub(super) fn between(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
         ));
     }
 
+    for (middle, cause) in chains(new).difference(&chains(old)) {
+        changes.push(SchemaChange::new(Effect::StopsCopying, middle, cause));
+    }
+
     let overfilled_now = overfilled(new);
     for destination in overfilled_now.difference(&overfilled(old)) {
         changes.push(SchemaChange::new(
@@ -84,6 +88,23 @@ fn as_one(effect: Effect, phrase: &str, rules: Vec<&Rule>) -> Vec<SchemaChange> 
         .iter()
         .map(|(source, _)| SchemaChange::new(effect, source, &cause))
         .collect()
+}
+
+/// Returns each field whose copied values a second rule seems to copy on, which Solr does not do, and that in words.
+fn chains(schema: &Schema) -> BTreeSet<(&str, String)> {
+    let mut found = BTreeSet::new();
+    for (first, middle) in &schema.copies {
+        let onward = schema.copies.range((middle.clone(), String::new())..);
+        for (_, last) in onward.take_while(|(source, _)| source == middle) {
+            if first != last && !schema.copies.contains(&(first.clone(), last.clone())) {
+                found.insert((
+                    middle.as_str(),
+                    format!("in a chain of copyField rules, so {last} gets no values of {first}"),
+                ));
+            }
+        }
+    }
+    found
 }
 
 fn destinations(schema: &Schema) -> BTreeSet<&str> {

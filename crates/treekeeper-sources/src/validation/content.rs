@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
-use treekeeper_formats::{Document, Format, entities};
+use treekeeper_formats::{Document, Format, SyntaxError, entities, lenient_json};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath};
@@ -132,6 +132,9 @@ impl<'a> Inspector<'a> {
         {
             error = document.check_entity().err()?;
         }
+        if format == Format::Json && is_in_configset(self.desired, path) {
+            error = lenient_error(&document)?;
+        }
         Some(Finding::of_syntax(
             Code::UNPARSABLE,
             path,
@@ -188,6 +191,24 @@ impl<'a> Inspector<'a> {
                 .mount_of(path)
                 .is_some_and(|it| !it.has_content_warnings)
     }
+}
+
+/// Returns whether a znode is a file of a Solr configset.
+fn is_in_configset(desired: &DesiredTree, path: &ZnodePath) -> bool {
+    let mut ancestors = std::iter::successors(path.parent(), ZnodePath::parent);
+    ancestors.any(|directory| desired.tree.find(&directory.join("solrconfig.xml")).is_some())
+}
+
+/// Returns the error that Solr's lenient parser finds in a JSON document, at the start of its line.
+fn lenient_error(document: &Document<'_>) -> Option<SyntaxError> {
+    let strict = lenient_json::strict(&document.text);
+    let mut error = Document::new(strict.as_bytes(), Format::Json).check().err()?;
+    let lines = document
+        .text
+        .split_inclusive('\n')
+        .take(strict[..error.at].matches('\n').count());
+    error.at = lines.map(str::len).sum();
+    Some(error)
 }
 
 fn is_sops_value(data: &[u8]) -> bool {

@@ -6,7 +6,7 @@ use crate::schema::field::Family;
 use crate::xml::Element;
 
 /// The attributes of both fields and types.
-const PROPERTIES: [&str; 23] = [
+const PROPERTIES: [&str; 24] = [
     "name",
     "binary",
     "docValues",
@@ -30,6 +30,7 @@ const PROPERTIES: [&str; 23] = [
     "tokenized",
     "uninvertible",
     "useDocValuesAsStored",
+    "useRawVectorsAsStored",
 ];
 /// The local names of the `xml:` attributes, which Solr skips.
 const XML_ATTRIBUTES: [&str; 4] = ["base", "id", "lang", "space"];

@@ -59,7 +59,7 @@ impl LoadCheck {
         if found.is_empty() {
             return None;
         }
-        let older = inspection.faults(live, live);
+        let older = inspection.faults(live, live).known();
         let faults = found.into_iter().map(|change| Fault {
             is_written: !older.may_include(&change),
             blocks: false,
@@ -92,7 +92,7 @@ impl LoadCheck {
             return Vec::new();
         }
 
-        let older = self.inspection.faults(&earlier, &live);
+        let older = self.inspection.faults(&earlier, &live).known();
         self.faults
             .iter()
             .filter(|fault| fault.may_block(self.is_reloaded) && older.may_include(&fault.change))

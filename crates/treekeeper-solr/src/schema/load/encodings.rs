@@ -3,6 +3,7 @@
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::AT_LINE;
+use crate::overlay::JSON_FILES;
 use crate::schema::analyzer::component_name;
 use crate::schema::finding::{Effect, SchemaChange};
 use crate::xml::Element;
@@ -77,6 +78,16 @@ pub(super) fn of_word_list(file: &str, data: &[u8], reader: Reader) -> Option<Sc
     };
     let cause = "saved with a byte order mark, which changes its first line; save it as UTF-8 without one";
     Some(SchemaChange::new(effect, file, cause))
+}
+
+/// Returns the fault of a JSON file that Solr reads at each load.
+pub(super) fn of_json(file: &str, data: &[u8]) -> Option<SchemaChange> {
+    let cause = "saved with a byte order mark; save it as UTF-8 without one";
+    let is_managed =
+        file == "_rest_managed.json" || (file.starts_with("_schema_analysis_") && file.ends_with(".json"));
+    let has_mark = Encoding::for_bom(data).is_some();
+    (has_mark && (is_managed || JSON_FILES.contains(&file)))
+        .then(|| SchemaChange::new(Effect::FailsToLoad, file, cause))
 }
 
 /// Compares the bytes of an XML file with its declaration, as Java's parser does.

@@ -4,10 +4,12 @@
 
 mod attributes;
 mod check;
+mod conflicts;
 mod encodings;
 #[cfg(test)]
 mod tests;
 mod values;
+mod word_lists;
 
 use std::collections::BTreeSet;
 use std::ptr;
@@ -34,6 +36,8 @@ const MALFORMED: &str = "not well-formed XML";
 const AT_LINE: &str = " at line ";
 const DELETED: &str = "deleted, while the rest of the configset stays";
 
+const VERSION_FIELD: &str = "_version_";
+
 /// The search for faults in the versions of one configset.
 #[derive(Debug)]
 struct Inspection {
@@ -57,28 +61,56 @@ struct UsedConfigset {
 /// The faults of one version of a configset.
 struct Faults(BTreeSet<SchemaChange>);
 
+/// The subject and the cause of each fault of a version, without its line.
+struct KnownFaults {
+    all: BTreeSet<(String, String)>,
+    has_malformed_file: bool,
+}
+
 impl Faults {
+    fn known(&self) -> KnownFaults {
+        let all = BTreeSet::from_iter(self.0.iter().map(without_line));
+        KnownFaults {
+            has_malformed_file: all.iter().any(|(_, cause)| cause == MALFORMED),
+            all,
+        }
+    }
+}
+
+impl KnownFaults {
     /// Returns whether the version has a fault at any line, or may have it behind malformed XML.
     fn may_include(&self, fault: &SchemaChange) -> bool {
-        self.0.iter().any(|own| {
-            let [ours, theirs] = [own, fault].map(|it| it.cause.split(AT_LINE).next());
-            ours == Some(MALFORMED) || (own.subject == fault.subject && ours == theirs)
-        })
+        self.has_malformed_file || self.all.contains(&without_line(fault))
     }
+}
+
+fn without_line(fault: &SchemaChange) -> (String, String) {
+    let cause = fault.cause.split(AT_LINE).next().unwrap_or_default();
+    (fault.subject.clone(), cause.to_owned())
 }
 
 impl Inspection {
     /// Returns the faults of a version. A missing file is a fault if the `live` version has it, or certainly lacks it.
     fn faults(&self, documents: &Documents, live: &Documents) -> Faults {
-        let mut found = BTreeSet::new();
+        let readable = documents
+            .files
+            .0
+            .iter()
+            .filter(|(file, _)| !self.secret.contains(*file));
+        let mut found =
+            BTreeSet::from_iter(readable.filter_map(|(file, data)| encodings::of_json(file, data)));
         for own in &self.variants {
             let config = SolrConfig::of(documents, own);
             if !self.is_removable {
                 found.extend(deletion(&SolrConfig::of(live, own), &config, own));
             }
 
+            let is_missed = |file: &str| live.has(file) || self.would_see(file);
             let mut contradictions = Vec::new();
             if self.is_readable(config.xml) {
+                found.extend(missing_parts(config.xml).filter(|it| is_missed(&it.subject)));
+                let missing = contradictions::missing_plugin_files(&config).into_iter();
+                contradictions.extend(missing.filter(|it| is_missed(&it.fault.subject)));
                 found.extend(self.of_document(documents, config_file(own)));
                 contradictions.extend(of_config(&config));
             }
@@ -87,11 +119,11 @@ impl Inspection {
                 found.extend(self.of_document(documents, config.schema_file()));
                 found.extend(self.of_word_lists(schema, documents));
                 found.extend(of_attributes(schema));
+                found.extend(missing_parts(schema).filter(|it| is_missed(&it.subject)));
+                found.extend(lost_version(&SolrConfig::of(live, own), &config));
                 contradictions.extend(of_schema(schema, documents));
                 let missing = contradictions::missing_files(schema, documents).into_iter();
-                contradictions.extend(
-                    missing.filter(|it| live.has(&it.fault.subject) || self.would_see(&it.fault.subject)),
-                );
+                contradictions.extend(missing.filter(|it| is_missed(&it.fault.subject)));
             }
 
             // A node can set a `${property}` to another value than its default.
@@ -144,12 +176,15 @@ impl Inspection {
             .flat_map(Element::descendants)
             .filter(|it| matches!(it.name.as_str(), "charFilter" | "tokenizer" | "filter"));
         let mut found = Vec::new();
-        for (files, reader) in components.flat_map(encodings::word_lists) {
+        let lists =
+            components.flat_map(|it| encodings::word_lists(it).into_iter().map(move |list| (it, list)));
+        for (component, (files, reader)) in lists {
             for file in files.split(',').filter_map(|file| resolve("", file)) {
                 if let Some(data) = documents.files.0.get(&file)
                     && !self.secret.contains(&file)
                 {
                     found.extend(encodings::of_word_list(&file, data, reader));
+                    found.extend(word_lists::fault(component, files, &file, data));
                 }
             }
         }
@@ -159,6 +194,18 @@ impl Inspection {
 
 fn config_file(own: &OwnFiles) -> &str {
     own.config.as_deref().unwrap_or(CONFIG_FILE)
+}
+
+/// Returns a fault for each missing file that a document includes, or reads as an entity.
+fn missing_parts(xml: &Xml) -> impl Iterator<Item = SchemaChange> {
+    let files = xml.missing.iter().filter(|file| !file.contains('$'));
+    files.map(|file| {
+        SchemaChange::new(
+            Effect::FailsToLoad,
+            file,
+            "not in the configset, but another file includes it",
+        )
+    })
 }
 
 /// Returns the fault that the configuration or the schema is gone.
@@ -276,30 +323,33 @@ fn of_definitions<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
         let name = element.key();
         let fault =
             |subject: &str, cause: &str| Contradiction::new(element, Effect::FailsToLoad, subject, cause);
+        let conflict = || conflicts::of_field(element, schema.lookup(name).filter(|it| it.name == name)?);
         match element.name.as_str() {
             "field" => {
                 found.extend(lacking(element, &["name", "type"]));
-                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+                found.extend(conflict().map(|cause| fault(name, &cause)));
             }
             "dynamicField" => {
                 found.extend(lacking(element, &["name", "type"]));
-                found.extend(property_fault(element, schema).map(|cause| fault(name, &cause)));
+                found.extend(conflict().map(|cause| fault(name, &cause)));
                 if element.attribute("default").is_some() {
                     found.push(fault(name, "a dynamicField with a default"));
                 }
-                let is_pattern =
-                    name.matches('*').count() == 1 && (name.starts_with('*') || name.ends_with('*'));
-                if !is_pattern && !name.is_empty() {
+                if !is_pattern(name) && !name.is_empty() {
                     found.push(fault(name, "a dynamicField without one * at its start or end"));
                 }
             }
             "fieldType" | "fieldtype" => {
                 found.extend(lacking(element, &["name", "class"]));
+                found.extend(conflicts::of_type(element).map(|cause| fault(name, &cause)));
                 if !types.insert(name) {
                     found.push(fault(name, "defined twice as a type"));
                 }
             }
-            "copyField" => found.extend(lacking(element, &["source", "dest"])),
+            "copyField" => {
+                found.extend(lacking(element, &["source", "dest"]));
+                found.extend(pattern_fault(element, schema).map(|(pattern, cause)| fault(pattern, cause)));
+            }
             "uniqueKey" => {
                 found.extend(key_fault(&element.text, schema).map(|cause| fault(&element.text, cause)))
             }
@@ -309,11 +359,49 @@ fn of_definitions<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
     found
 }
 
-/// Returns why a field cannot have its attributes.
-fn property_fault(field: &Element, schema: &Schema) -> Option<String> {
-    let field_type = schema.types.get(field.attribute("type")?)?;
-    let is_text = field_type.class == "TextField" && field_type.variables.is_empty();
-    (is_text && field.attribute("docValues") == Some("true")).then(|| "a TextField with docValues".to_owned())
+fn is_pattern(name: &str) -> bool {
+    name.matches('*').count() == 1 && (name.starts_with('*') || name.ends_with('*'))
+}
+
+/// Returns the pattern that a `copyField` cannot have, and why.
+fn pattern_fault<'a>(rule: &'a Element, schema: &Schema) -> Option<(&'a str, &'static str)> {
+    let (source, destination) = rule.attribute("source").zip(rule.attribute("dest"))?;
+    if let Some(name) = [source, destination]
+        .into_iter()
+        .find(|name| name.contains('*') && !is_pattern(name))
+    {
+        return Some((name, "in a copyField, without one * at its start or end"));
+    }
+    if !destination.contains('*') {
+        return None;
+    }
+    if !schema.may_have(destination) {
+        return Some((destination, "not a dynamic field, but a copyField writes to it"));
+    }
+    schema
+        .fields
+        .contains_key(source)
+        .then_some((destination, "a pattern, but its copyField's source is not"))
+}
+
+/// Returns the fault that the field for versions, which SolrCloud requires, is gone or cannot be used any longer.
+fn lost_version(live: &SolrConfig<'_>, new: &SolrConfig<'_>) -> Option<SchemaChange> {
+    let has_version = |config: &SolrConfig<'_>| {
+        let documents = config.documents;
+        let schema = Schema::of(
+            documents.xml(config.schema_file()),
+            &mut Resources::new(&documents.files),
+        );
+        let Some(field) = schema.lookup(VERSION_FIELD) else {
+            return schema.may_have(VERSION_FIELD);
+        };
+        let is_usable = field.is("docValues") || (field.is("indexed") && field.is("stored"));
+        field.form().is_err() || field.assumed().next().is_some() || (is_usable && !field.is("multiValued"))
+    };
+    let cause = "not a field with one value that can be searched and read, which SolrCloud requires";
+    let had_schema = live.documents.has(live.schema_file());
+    (had_schema && !has_version(new) && has_version(live))
+        .then(|| SchemaChange::new(Effect::FailsToLoad, VERSION_FIELD, cause))
 }
 
 /// Returns why a field cannot be the unique key.

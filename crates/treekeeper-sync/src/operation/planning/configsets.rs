@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::mem::take;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::reindex::HOW_TO_REINDEX;
 use treekeeper_model::{Allowed, Failure, Intent, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_plan::{Change, Orphan, OrphanReason, Plan};
 use treekeeper_solr::{
@@ -77,6 +76,7 @@ pub(crate) async fn check(
                 let deployed = deployment.deployed_tree().map(|tree| &**tree);
                 let rules = check_rules(reading, Some(deployment), plan);
                 effect.schemas = changed.unchecked_schemas(live, deployed, deployment.desired, &rules);
+                run.receipt.note_once(changed.unloaded_note(deployment.desired));
             }
             for schema in &mut effect.schemas {
                 schema.assumes_index = operation.assumes_indexes;

@@ -1,5 +1,6 @@
 //! Finds the live configsets that a repository already holds, so that `init` makes no second copy.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -19,6 +20,8 @@ struct Comparison {
     /// The data of znodes with children, which a repository rarely has.
     missing_data: Vec<(String, SharedBytes)>,
     differing: Vec<String>,
+    /// How many of the configset's files it has unchanged.
+    equal_files: usize,
 }
 
 /// Gives each configset that equals one of the `directories` its own subtree; returns warnings about similar ones.
@@ -45,7 +48,13 @@ pub fn mount_existing(
             let mut compared: Vec<Comparison> = candidates
                 .map(|directory| compare(&path, live, directory, &directories[directory], &ignored))
                 .collect();
-            compared.sort_by_key(|comparison| comparison.differing.len());
+            compared.sort_by_key(|it| {
+                (
+                    !it.differing.is_empty(),
+                    Reverse(it.equal_files),
+                    it.differing.len(),
+                )
+            });
 
             let equal = compared
                 .iter()
@@ -58,7 +67,7 @@ pub fn mount_existing(
             // the configset is copied, with a warning if the directory has similar files or its name.
             if equal == 1 && best.directory.path != "." {
                 mounted.push(split_off(root, path, live, best));
-            } else if best.differing.len() < live.len() || is_named(&best.directory.path, name) {
+            } else if best.equal_files > 0 || is_named(&best.directory.path, name) {
                 warnings.push(copy_warning(&path, &best));
             }
         }
@@ -120,6 +129,7 @@ fn compare(
     let mut unmatched = live.clone();
     let mut ignore = Vec::new();
     let mut differing = Vec::new();
+    let mut equal_files = 0;
     for (file, data) in files {
         // Solr's `downconfig` and our export use different file names for the data of a znode with children.
         let name = match file.strip_suffix(SOLR_DATA_FILE) {
@@ -128,7 +138,7 @@ fn compare(
         };
         let is_hidden = !name.ends_with(NODE_DATA_FILE) && file.split('/').any(|part| part.starts_with('.'));
         match unmatched.remove(&name) {
-            Some(found) if found == *data => {}
+            Some(found) if found == *data => equal_files += 1,
             // Ignored and secret znodes were left out of `live`, so their absence is no difference.
             None if ignored.iter().any(|glob| glob.matches(&configset.join(file))) => {}
             // Solr's `upconfig` skips hidden files, so the mount must ignore them too.
@@ -150,6 +160,7 @@ fn compare(
         },
         missing_data,
         differing,
+        equal_files,
     }
 }
 
@@ -177,9 +188,12 @@ fn split_off(
 }
 
 fn copy_warning(configset: &ZnodePath, nearest: &Comparison) -> String {
-    let directory = &nearest.directory.path;
+    let directory = match nearest.directory.path.as_str() {
+        "." => "the top of the repository",
+        path => path,
+    };
     let why = match nearest.differing.as_slice() {
-        [] if directory == "." => "is the top of the repository".to_owned(),
+        [] if nearest.directory.path == "." => "is never mounted by default".to_owned(),
         [] => "is not the only directory that contains the configset's files".to_owned(),
         files => format!("differs from the configset in {}", listed(files, NAMED_BRIEF_MAX)),
     };

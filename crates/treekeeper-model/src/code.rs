@@ -210,6 +210,8 @@ codes! {
     GROUPED_NUMBER = "TK0506";
     /// An escape of JSON that stays in a string.
     UNRESOLVED_ESCAPE = "TK0507";
+    /// A list of two numbers that looks like a fraction.
+    DECIMAL_COMMA = "TK0508";
     /// A znode without a rule that is not in the format that its name promises.
     UNPARSABLE = "TK0580";
     /// A validation rule that checks nothing.
@@ -218,7 +220,7 @@ codes! {
     IGNORED_ZNODE = "TK0582";
     /// Encrypted data that no rule decrypts.
     CIPHERTEXT = "TK0583";
-    /// The data of a znode hold both sides of a merge conflict.
+    /// The data of a znode hold the markers of a merge conflict.
     CONFLICT_IN_DATA = "TK0584";
     /// A glob with a wildcard of another program.
     UNSUPPORTED_WILDCARD = "TK0585";

@@ -59,21 +59,37 @@ pub fn is_conflict_marker(line: &str) -> bool {
     length >= MARKER_LENGTH_MIN && matches!(line.as_bytes().get(length), None | Some(b' '))
 }
 
-/// Returns the line of the first marker, if a text has both sides of an unresolved conflict.
+/// Returns the line of the first marker, if a text has at least two of the three markers of a conflict, in their order.
 ///
 /// A single marker may be intentional: a row of equal signs underlines a heading.
 pub fn unresolved_conflict(text: &[u8]) -> Option<Range<usize>> {
-    const FIRST: &[u8] = b"\n<<<<<<<";
-    let begin = if text.starts_with(&FIRST[1..]) {
-        0
-    } else {
-        memchr::memmem::find(text, FIRST)? + 1
-    };
-    let rest = String::from_utf8_lossy(&text[begin..]);
-    let mut marks = rest.lines().filter(|line| is_conflict_marker(line));
-    let first = marks.next()?;
-    let is_whole = marks.any(|line| line.starts_with('=')) && marks.any(|line| line.starts_with('>'));
-    is_whole.then_some(begin..begin + first.len())
+    if !may_have_conflict(text) {
+        return None;
+    }
+
+    let mut start = 0;
+    let mut opened: Option<(u8, Range<usize>)> = None;
+    for line in text.split_inclusive(|byte| *byte == b'\n') {
+        let marker = line.trim_ascii_end();
+        if is_conflict_marker(&String::from_utf8_lossy(marker)) {
+            match (&opened, marker[0]) {
+                (Some((b'<', first)), b'=' | b'>') | (Some((b'=', first)), b'>') => {
+                    return Some(first.clone());
+                }
+                (_, sign @ (b'<' | b'=')) => opened = Some((sign, start..start + marker.len())),
+                _ => {}
+            }
+        }
+        start += line.len();
+    }
+    None
+}
+
+/// Returns whether a text has the first or the last marker of a conflict anywhere; a cheap test.
+pub fn may_have_conflict(text: &[u8]) -> bool {
+    [b"<<<<<<<", b">>>>>>>"]
+        .iter()
+        .any(|marker| memchr::memmem::find(text, *marker).is_some())
 }
 
 #[cfg(test)]
@@ -98,6 +114,23 @@ mod tests {
         }
         assert!(!is_lfs_pointer(b"/version\n  oid = 1\n"));
         assert!(!is_lfs_pointer(b"version https://example.com\n"));
+    }
+
+    #[test]
+    fn two_of_three_markers_are_a_conflict() {
+        for (text, is_conflict) in [
+            ("<<<<<<< HEAD\r\na\r\n=======\r\nb\r\n", true),
+            ("a\n=======\nb\n>>>>>>> topic", true),
+            ("<<<<<<< HEAD\na\n>>>>>>> topic\n", true),
+            ("<<<<<<< HEAD\na\n", false),
+            (">>>>>>> quoted\nTitle\n=======\nOther\n=======\n", false),
+        ] {
+            assert_eq!(
+                unresolved_conflict(text.as_bytes()).is_some(),
+                is_conflict,
+                "{text}"
+            );
+        }
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub use encoder::encode_file;
 pub use export::{Exported, LeftOut, export, is_zc_zk_tree};
 pub use file_values::{FileValues, NotReadable, directory_of, named_files, named_in};
 pub use json::to_json;
-pub use leftovers::{GitFilterOutput, is_conflict_marker, unresolved_conflict};
+pub use leftovers::{GitFilterOutput, is_conflict_marker, may_have_conflict, unresolved_conflict};
 pub use limits::ParseLimits;
 pub use live::{ReservedZnodes, live_to_json};
 pub use misread::misreadings;

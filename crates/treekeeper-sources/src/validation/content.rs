@@ -9,12 +9,12 @@ use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, NodeId, SharedBytes, ZnodePath};
 use treekeeper_secrets::{Ciphertext, SecretNames};
-use treekeeper_treefile::unresolved_conflict;
+use treekeeper_treefile::{may_have_conflict, unresolved_conflict};
 
 use super::{Finding, content};
 
 /// Shorter data cannot hold ciphertext or a conflict.
-const SUSPECT_BYTES_MIN: usize = 20;
+const SUSPECT_BYTES_MIN: usize = 15;
 const CONFLICT_START: &[u8] = b"<<<<<<<";
 
 /// The checker of the znodes of one tree.
@@ -56,7 +56,7 @@ impl<'a> Inspector<'a> {
     pub(crate) fn may_warn(name: &str, data: &[u8]) -> bool {
         Format::of_name(name).is_some()
             || (data.len() >= SUSPECT_BYTES_MIN
-                && (Ciphertext::find(data).is_some() || has_conflict_marker(data)))
+                && (Ciphertext::find(data).is_some() || may_have_conflict(data)))
     }
 
     /// Returns the warning about a znode in the form that plans compare and show, once for each merge conflict.
@@ -66,7 +66,9 @@ impl<'a> Inspector<'a> {
         };
         let count = match finding.code {
             Code::CONFLICT_IN_DATA | Code::CONFLICT_IN_TEXT => {
-                memchr::memmem::find_iter(&finding.data, CONFLICT_START).count()
+                memchr::memmem::find_iter(&finding.data, CONFLICT_START)
+                    .count()
+                    .max(1)
             }
             _ => 1,
         };
@@ -158,7 +160,7 @@ impl<'a> Inspector<'a> {
                 (Code::CIPHERTEXT, at, problem)
             }
             (None, Some(line)) => {
-                let problem = "contains both sides of a merge conflict".to_owned();
+                let problem = "contains the markers of a merge conflict".to_owned();
                 (Code::CONFLICT_IN_DATA, line.start, problem)
             }
             (None, None) if mount.is_none() => return self.conflict_in_property(path, data).map(Some),
@@ -172,12 +174,12 @@ impl<'a> Inspector<'a> {
 
     /// Returns the warning about a property of a tree file that has a merge conflict in a string.
     fn conflict_in_property(&self, path: &ZnodePath, data: &SharedBytes) -> Option<Finding> {
-        if !has_conflict_marker(data) {
+        if !may_have_conflict(data) {
             return None;
         }
         let properties: Map<String, Value> = serde_json::from_slice(data).ok()?;
         let (key, _) = properties.into_iter().find(|(_, value)| has_conflict(value))?;
-        let problem = format!("contains both sides of a merge conflict in {key}");
+        let problem = format!("contains the markers of a merge conflict in {key}");
         Some(Finding {
             key: Some(key),
             ..Finding::of_content(Code::CONFLICT_IN_TEXT, path, data, 0, &problem, self.secrets)
@@ -213,10 +215,6 @@ fn lenient_error(document: &Document<'_>) -> Option<SyntaxError> {
 
 fn is_sops_value(data: &[u8]) -> bool {
     Ciphertext::find(data) == Some((Ciphertext::Sops, 0))
-}
-
-fn has_conflict_marker(data: &[u8]) -> bool {
-    memchr::memmem::find(data, CONFLICT_START).is_some()
 }
 
 fn has_conflict(value: &Value) -> bool {

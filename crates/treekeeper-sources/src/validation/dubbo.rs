@@ -44,14 +44,25 @@ pub(super) fn document<'a>(path: &ZnodePath, data: &'a [u8], format: Format) -> 
     Document::new(data, format)
 }
 
-/// Returns the offset of a tab or an encoding for which Dubbo cannot parse a rule, and the reason as a predicate.
+/// Returns the offset at which Dubbo cannot parse a rule, and the reason as a predicate.
 pub(super) fn refusal(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Option<(usize, String)> {
     let kind = RuleKind::of_name(tree.name(id))?;
     if tree.child(center_above(tree, id)?, kind.group) != Some(tree.parent(id)) {
         return None;
     }
 
-    Some(match snakeyaml::refusal(&tree.content(id).data)? {
+    let data = &tree.content(id).data;
+    let Some(refusal) = snakeyaml::refusal(data) else {
+        // The parser's message can quote a secret.
+        let error = yaml::read(&snakeyaml::document(data).text)
+            .err()
+            .filter(|it| !it.is_expansion)?;
+        return Some((
+            error.at.start,
+            "is not valid YAML, so Dubbo ignores the rule".to_owned(),
+        ));
+    };
+    Some(match refusal {
         Refusal::Utf16 => (
             0,
             "is UTF-16, so Dubbo ignores the rule: save the file as UTF-8".to_owned(),

@@ -14,6 +14,10 @@ const TO_ALLOW: &str =
 const TO_ALLOW_UNREAD_INDEX: &str = "If no document has this field, or you will reindex, add this entry to \
                                      treekeeper.toml (for clusters with `allow_from_git`):";
 
+/// The same for roots that no file defines any longer.
+const TO_PRUNE: &str = "To delete these znodes with all their data, add these lines to treekeeper.toml (for \
+                        clusters with `allow_from_git`):";
+
 /// The message about one blocker; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
@@ -31,7 +35,14 @@ pub fn to_allow<'a>(
 ) -> Vec<(&'static str, Vec<&'a Allowed>)> {
     let is_of_index = |entry: &&Allowed| is_of_base && entry.kind() == AllowKind::Reindex;
     let (of_index, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_of_index);
-    let mut groups = vec![(TO_ALLOW_UNREAD_INDEX, of_index), (TO_ALLOW, others)];
+    let (prunes, others) = others
+        .into_iter()
+        .partition(|entry| entry.kind() == AllowKind::Prune);
+    let mut groups = vec![
+        (TO_ALLOW_UNREAD_INDEX, of_index),
+        (TO_PRUNE, prunes),
+        (TO_ALLOW, others),
+    ];
     groups.retain(|(_, entries)| !entries.is_empty());
     groups
 }

@@ -1,6 +1,6 @@
 //! The parts of an expression whose value certainly differs from their apparent meaning.
 //!
-//! A doubtful part is not reported, since a finding blocks its commit.
+//! Apart from a decimal comma, a doubtful part is not reported, since a finding blocks its commit.
 
 use std::ops::Range;
 
@@ -22,6 +22,8 @@ pub(crate) enum MisreadKind {
     Arithmetic,
     /// A number with thousands separators or a decimal comma.
     GroupedNumber,
+    /// Two numbers that are more likely a fraction with a decimal comma. Only this kind blocks nothing.
+    DecimalComma,
     /// `\uXXXX` in a string without the prefix `u`.
     UnicodeEscape,
     /// `\/`, which only JSON knows.
@@ -63,6 +65,7 @@ impl MisreadKind {
         match self {
             MisreadKind::Arithmetic => Code::COMPUTED_TEXT,
             MisreadKind::GroupedNumber => Code::GROUPED_NUMBER,
+            MisreadKind::DecimalComma => Code::DECIMAL_COMMA,
             MisreadKind::UnicodeEscape | MisreadKind::SlashEscape => Code::UNRESOLVED_ESCAPE,
         }
     }
@@ -72,6 +75,7 @@ impl MisreadKind {
         match self {
             MisreadKind::Arithmetic => "this value is evaluated as arithmetic",
             MisreadKind::GroupedNumber => "the comma splits this number into a list",
+            MisreadKind::DecimalComma => "this value is a list of two numbers, not a fraction",
             MisreadKind::UnicodeEscape | MisreadKind::SlashEscape => {
                 "the backslash of this escape stays in the value"
             }
@@ -86,7 +90,7 @@ impl MisreadKind {
                 "{write} '{}' with quotes; for arithmetic, put spaces around the operators",
                 part.unwrap_or("2026-01-02")
             ),
-            MisreadKind::GroupedNumber => {
+            MisreadKind::GroupedNumber | MisreadKind::DecimalComma => {
                 let part = part.unwrap_or("1,000");
                 let sign = if has_thousands(part) { "" } else { "." };
                 format!(
@@ -125,6 +129,16 @@ fn misread_numbers(expression: &str, run: Range<usize>) -> Vec<MisreadPart> {
     let has_padded_group = text.split(',').skip(1).any(|group| group.starts_with('0'));
     if is_fraction || (has_thousands(text) && (has_padded_group || (is_bare && is_unlikely_list(text)))) {
         return vec![part(MisreadKind::GroupedNumber, run.start, text)];
+    }
+
+    let is_alone = is_bare && (after.is_empty() || after.starts_with('#'));
+    if is_alone
+        && let Some((whole, fraction)) = text.split_once(',')
+        && is_digits(whole)
+        && is_digits(fraction)
+        && (whole == "0" || (fraction.len() <= 2 && !whole.starts_with('0')))
+    {
+        return vec![part(MisreadKind::DecimalComma, run.start, text)];
     }
 
     // Beside another operator, the signs are arithmetic too.
@@ -276,6 +290,8 @@ mod tests {
             "1,500",
             "12,345,678",
             "0,05",
+            "0,5",
+            "12,75  # euros",
             r"'caf\u00e9'",
             r#"['é', b"\\\U0001F600"]"#,
             r"u'http:\/\/shop'",
@@ -296,6 +312,8 @@ mod tests {
         "1,500": write 1500
         "12,345,678": write 12345678
         "0,05": write 0.05
+        "0,5": write 0.5
+        "12,75  # euros": write 12.75
         "'caf\\u00e9'": write u'\u00e9', or the character itself
         "['é', b\"\\\\\\U0001F600\"]": write u'\U0001F600', or the character itself
         "u'http:\\/\\/shop'": write / alone

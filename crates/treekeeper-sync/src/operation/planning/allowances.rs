@@ -156,6 +156,12 @@ impl<'a> Deployment<'a> {
             if self.takes_effect(entry, plan, &reindexed) {
                 kinds.insert(format!("\"{}\"", entry.allowed.kind()));
                 plan.allowed.push(entry.to_string());
+            } else if self.is_against_base() {
+                // The base may have a change that a cluster still refuses.
+                receipt.warn_once(format!(
+                    "the [[allow]] with {entry} is not needed for these changes, but can admit an \
+                     earlier one that a cluster has refused"
+                ));
             } else {
                 receipt.note_once([format!(
                     "the [[allow]] with {entry} has no effect in this sync but will count as used"

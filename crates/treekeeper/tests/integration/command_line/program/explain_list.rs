@@ -61,6 +61,7 @@ fn explain_without_arguments_lists_all_codes() {
     TK0505  quotes-in-name           the quotes become part of the name
     TK0506  grouped-number           a comma splits a number into a list
     TK0507  unresolved-escape        the backslash of an escape stays in the string
+    TK0508  decimal-comma            a fraction with a comma is a list
     TK0580  unparsable               a znode with a JSON, XML or YAML extension does not parse
     TK0581  idle-rule                a validation rule checks nothing
     TK0582  ignored-znode            the files define a znode that is ignored

@@ -88,11 +88,11 @@ fn ciphertext_and_merge_conflict_warnings_can_be_disabled_per_mount() {
     warning[TK0583]: /keys/a is encrypted with sops, but no [[encrypted]] rule matches its file
     warning[TK0583]: /m/age is encrypted with age, but no [[encrypted]] rule matches its file
     warning[TK0583]: /m/vault is encrypted with Ansible Vault, but no [[encrypted]] rule matches its file
-    warning[TK0584]: /m/words contains both sides of a merge conflict
+    warning[TK0584]: /m/words contains the markers of a merge conflict
     warning: /keys/a is encrypted with sops, but no [[encrypted]] rule matches its file (line 1); add an [[encrypted]] rule; if the application decrypts the data, set `content_warnings = false` in the [[mount]] [TK0583]
     warning: /m/age is encrypted with age, but no [[encrypted]] rule matches its file (line 1); add an [[encrypted]] rule; if the application decrypts the data, set `content_warnings = false` in the [[mount]] [TK0583]
     warning: /m/vault is encrypted with Ansible Vault, but no [[encrypted]] rule matches its file (line 1); add an [[encrypted]] rule; if the application decrypts the data, set `content_warnings = false` in the [[mount]] [TK0583]
-    warning: /m/words contains both sides of a merge conflict (line 2); resolve the conflict; if the markers are intended, set `content_warnings = false` in the [[mount]] [TK0584]
+    warning: /m/words contains the markers of a merge conflict (line 2); resolve the conflict; if the markers are intended, set `content_warnings = false` in the [[mount]] [TK0584]
     ");
     let quiet = settings.replace("layout", "content_warnings = false\nlayout");
     assert_eq!(commit(&Fixture::new(), &quiet), "");

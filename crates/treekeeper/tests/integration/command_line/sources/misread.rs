@@ -81,7 +81,7 @@ fn each_finding_blocks_a_sync_and_a_review_with_its_right_spelling() {
     }
     assert_eq!(fixture.state()["commit"], base);
     assert_snapshot!(refusals, @r#"
-    refused[TK1038]: /m/words.txt contains both sides of a merge conflict (line 1); resolve the conflict; if the markers are intended, set `content_warnings = false` in the [[mount]] [TK0584]
+    refused[TK1038]: /m/words.txt contains the markers of a merge conflict (line 1); resolve the conflict; if the markers are intended, set `content_warnings = false` in the [[mount]] [TK0584]
     refused[TK1038]: /m/token is encrypted with age, but no [[encrypted]] rule matches its file (line 1); add an [[encrypted]] rule; if the application decrypts the data, set `content_warnings = false` in the [[mount]] [TK0583]
     refused[TK1038]: /m/a.json is not valid JSON: trailing commas are not allowed (line 1); correct the file; if the application reads it as it is, set `content_warnings = false` in the [[mount]] [TK0580]
     refused[TK1038]: treekeeper.toml:10: {pem,key} is not a supported wildcard and is matched literally; write "*.pem", "*.key" [TK0585]
@@ -93,7 +93,7 @@ fn each_finding_blocks_a_sync_and_a_review_with_its_right_spelling() {
     refused[TK1038]: a.zk:2: the backslash of this escape stays in the value; write u'\u00f6', or the character itself; to keep the backslash, write \\u00f6 [TK0507]
     refused[TK1038]: b.zkx:2: the backslash of this escape stays in the value; write / alone; to keep the backslash, write \\/ [TK0507]
     refused[TK1038]: a.zk:2: the comma splits this number into a list; write it like 1000; for a list, put a space after each comma [TK0506]
-    refused[TK1038]: /a contains both sides of a merge conflict in words (line 1); resolve the conflict; if the markers are intended, indent them [TK0504]
+    refused[TK1038]: /a contains the markers of a merge conflict in words (line 1); resolve the conflict; if the markers are intended, indent them [TK0504]
     "#);
 }
 

@@ -6,12 +6,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_git::{CommitFiles, Entry, Mirror, ReadLimits, TreeFiles, failure, is_settings_file};
+use treekeeper_git::{
+    CommitFiles, Entry, GitError, Mirror, ReadLimits, TreeFiles, failure, is_settings_file,
+};
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::validation::{Checks, ValidationSummary};
-use treekeeper_sources::{self as layer, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
+use treekeeper_sources::{
+    Assembly, DeclaredMount, Evaluated, Evaluator, ExpandedMounts, MountedFiles, NamedFiles, Rules, Vault,
+};
 use treekeeper_sync::operation::{Evaluation, ValidFiles};
 use treekeeper_treefile::Diagnostic;
+use treekeeper_treefile::budget::Budget;
 
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
@@ -132,19 +137,9 @@ impl CommitReader<'_> {
         let (files, settings) = read_files_and_settings(self.mirror, self.revision, &self.limits)?;
         let settings = settings.with_configured(self.rules);
 
-        // Encrypted files are represented by placeholders until `vault.open` inserts their plaintext.
-        let mut vault = self.decrypters.vault(&settings.encrypted);
-        let with_values = self.with_values(&files, &mut vault)?;
-        let mut desired = layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules))?;
-        let mut mounts = ExpandedMounts::default();
-        if !settings.mounts.is_empty() {
-            let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).in_directories();
-            let tree =
-                mounted(desired, &settings.mounts, self.rules, &mut files, &mut vault).map_err(failure)??;
-            desired = tree.desired;
-            mounts = tree.mounts;
-        }
-        let desired = vault.open(desired, &self.rules.layer_limits)?;
+        let mut evaluated = self.evaluate(&Vec::from_iter(files.into_iter().map(Arc::new)), &settings)?;
+        let desired = evaluated.take_tree()?;
+        let mounts = evaluated.mounts;
 
         // Take the size of the mounted files and value files before `checks` reads the schemas and resets the
         // count.
@@ -169,6 +164,23 @@ impl CommitReader<'_> {
         })
     }
 
+    /// Assembles the commit, whose tree files and settings these are.
+    pub(crate) fn evaluate(
+        &mut self,
+        tree_files: &[Arc<SourceFile>],
+        settings: &RepositorySettings,
+    ) -> Result<Evaluated, Failure> {
+        let evaluator = Evaluator {
+            tree_files,
+            mounts: &settings.mounts,
+            encrypted: &settings.encrypted,
+            rules: self.rules,
+            is_reference: true,
+        };
+        let vault = self.decrypters.vault(&settings.encrypted);
+        evaluator.evaluate(self, vault).map_err(failure)
+    }
+
     /// Returns the rules extended with the value files that these tree files reference, if there are any. `vault` seals
     /// the encrypted files.
     pub(crate) fn with_values(
@@ -182,6 +194,20 @@ impl CommitReader<'_> {
             vault.replace_encrypted_values(&mut rules.files);
         }
         Ok(with_values)
+    }
+}
+
+impl NamedFiles for CommitReader<'_> {
+    type Error = GitError;
+
+    fn values(&mut self, tree_files: &[Arc<SourceFile>], rules: &Rules) -> Result<Option<Rules>, GitError> {
+        let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits);
+        with_file_values(rules, tree_files.iter().map(|file| &**file), &mut files)
+    }
+
+    fn mounted(&mut self, of: &Evaluator<'_>, budget: &Budget) -> Result<MountedFiles, GitError> {
+        let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).in_directories();
+        mounted(of, &mut files, budget)
     }
 }
 

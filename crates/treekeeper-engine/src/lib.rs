@@ -67,7 +67,7 @@ pub use file_effects::{ChangedFile, ClusterFiles, Effect};
 pub use file_values::with_file_values;
 pub use intervene::{intervene, intervene_on};
 pub use live::{CacheClient, CacheRequest};
-pub use mounts::{MountedTree, kind, list_mounts, mounted, read_data, within};
+pub use mounts::{kind, list_mounts, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};

@@ -1,14 +1,12 @@
-//! Reads the files of mounts and puts them into the desired tree.
+//! Reads the files of mounts.
 //!
 //! The core decides which files may be mounted and how they become znodes. Without mounts nothing here runs.
 
-use std::sync::Arc;
-
 use treekeeper_git::{Entry, EntryKind, FileSink, FileSource, GitError};
-use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
+use treekeeper_model::{ChunkBuilder, SharedBytes, Span};
 use treekeeper_sources::{
-    self as layer, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, LayerLimits, MountEntry, MountedFile,
-    Rules, Vault,
+    self as layer, DeclaredMount, EncryptedFiles, Evaluator, ExpandedMounts, Kind, LayerLimits, MountEntry,
+    MountedFile, MountedFiles, Rules,
 };
 use treekeeper_treefile::Diagnostic;
 use treekeeper_treefile::budget::{Budget, ZNODE_BYTES, path_cost};
@@ -16,53 +14,27 @@ use treekeeper_treefile::budget::{Budget, ZNODE_BYTES, path_cost};
 /// A chunk of memory that has reached this size takes no further file.
 const CHUNK_BYTES: usize = 64 << 20;
 
-/// A tree with its mounts.
-pub struct MountedTree {
-    pub desired: DesiredTree,
-    pub mounts: ExpandedMounts,
-    pub warnings: Vec<Diagnostic>,
-}
-
 /// The expanded mounts, and the entries at and below their paths.
 pub struct ListedMounts {
     pub mounts: ExpandedMounts,
     pub entries: Vec<Entry>,
 }
 
-/// Returns the tree with these mounts added, or all errors of the mounts.
+/// Reads the files of an evaluator's mounts.
 ///
 /// # Errors
 /// Fails if the files can't be listed or read.
 pub fn mounted(
-    desired: DesiredTree,
-    declared: &[DeclaredMount],
-    rules: &Rules,
+    of: &Evaluator<'_>,
     files: &mut dyn FileSource,
-    vault: &mut Vault,
-) -> Result<Result<MountedTree, Vec<Diagnostic>>, GitError> {
-    let limits = &rules.layer_limits;
-    let budget = &Budget::resumed(limits.expanded_bytes, desired.expanded_bytes);
-    let ListedMounts { mounts, entries } = match list_mounts_within(declared, &vault.rules, files, budget)? {
+    budget: &Budget,
+) -> Result<MountedFiles, GitError> {
+    let ListedMounts { mounts, entries } = match list_mounts_within(of.mounts, of.encrypted, files, budget)? {
         Ok(listed) => listed,
         Err(errors) => return Ok(Err(errors)),
     };
-
-    let read = read_mounted(&mounts.mounts, entries, rules, files, budget)?;
-    Ok(read.and_then(|files| {
-        let sealed = |(mut declared, mut files): (_, Vec<_>)| {
-            vault
-                .seal_mount(&mut declared, &mut files, limits, budget)
-                .map(|()| (declared, files))
-        };
-        let layers: Result<_, _> = mounts.mounts.iter().cloned().zip(files).map(sealed).collect();
-        let (mut desired, warnings) = layer::mount_within(desired, layers?, limits, budget)?;
-        desired.directories = Arc::clone(&mounts.directories);
-        Ok(MountedTree {
-            desired,
-            mounts,
-            warnings,
-        })
-    }))
+    let read = read_mounted(&mounts.mounts, entries, of.rules, files, budget)?;
+    Ok(read.map(|files| (mounts, files)))
 }
 
 /// Lists the files of the mounts and expands their directories; returns all errors that the listing shows.

@@ -64,6 +64,28 @@ impl RepositorySettings {
             .with(&Ownership::new(ignored.collect()));
         self
     }
+
+    /// Adds the settings of a later layer, whose paths are relative to its `directory`.
+    pub fn add_layer(&mut self, layer: RepositorySettings, directory: &str) {
+        // If the files disagree, the policy that `OnDrift` declares last wins.
+        self.on_drift = self.on_drift.max(layer.on_drift);
+        self.ownership = self.ownership.with(&layer.ownership);
+        self.protect.extend(layer.protect);
+        self.allowances.extend(layer.allowances);
+        self.collections.add_layer(layer.collections);
+        self.warnings.extend(layer.warnings);
+        self.acl_rules = [&self.acl_rules[..], &layer.acl_rules].concat().into();
+
+        self.validate
+            .extend(layer.validate.into_iter().map(|rule| rule.below(directory)));
+        self.encrypted
+            .extend(layer.encrypted.into_iter().map(|rule| rule.below(directory)));
+        self.mounts
+            .extend(layer.mounts.into_iter().map(|declared| match directory {
+                "" => declared,
+                _ => declared.below(directory),
+            }));
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -225,39 +247,9 @@ pub(crate) fn settings_of(
         let directory = file
             .name
             .rsplit_once('/')
-            .map(|(directory, _)| directory.to_owned());
-        let RepositorySettings {
-            protect,
-            mounts,
-            validate,
-            ownership,
-            acl_rules,
-            encrypted,
-            collections,
-            on_drift,
-            allowances,
-            warnings,
-        } = of_one(file, revision)?;
-
-        // If the files disagree, the policy that `OnDrift` declares last wins.
-        all.on_drift = all.on_drift.max(on_drift);
-        all.ownership = all.ownership.with(&ownership);
-        // File paths in a repository file are relative to its directory, which `below` prepends.
-        let beside = directory.as_deref().unwrap_or_default();
-        all.validate
-            .extend(validate.into_iter().map(|rule| rule.below(beside)));
-        all.protect.extend(protect);
-        all.allowances.extend(allowances);
-        all.collections.add_layer(collections);
-        all.warnings.extend(warnings);
-        all.acl_rules = [&all.acl_rules[..], &acl_rules].concat().into();
-        all.encrypted
-            .extend(encrypted.into_iter().map(|it| it.below(beside)));
-        all.mounts
-            .extend(mounts.into_iter().map(|declared| match &directory {
-                Some(directory) => declared.below(directory),
-                None => declared,
-            }));
+            .map_or("", |(directory, _)| directory)
+            .to_owned();
+        all.add_layer(of_one(file, revision)?, &directory);
     }
     Ok(all)
 }

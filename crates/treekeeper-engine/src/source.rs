@@ -13,16 +13,16 @@ use treekeeper_model::{
     DesiredTree, Failure, GitFailure, Ownership, Relation, Revision, SourceFile, ZnodePath,
 };
 use treekeeper_process::progress::Progress;
-use treekeeper_sources::{DeclaredMount, Rules, Vault};
+use treekeeper_sources::{Evaluated, Rules};
 use treekeeper_sync::operation::{Evaluation, Fetched, KnownCommits, ValidFiles};
-use treekeeper_treefile::{Diagnostic, named_files};
+use treekeeper_treefile::named_files;
 
 use super::commit_cache::{CachedCommit, CommitCache};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::decrypt::Decrypters;
 use super::early_fetch::EarlyFetch;
 use super::file_values::with_file_values;
-use super::mounts::{MountedTree, content, list_mounts, mounted};
+use super::mounts::{content, list_mounts};
 use super::settings::RepositorySettings;
 
 /// A repository, fetched into a bare mirror on first use.
@@ -571,21 +571,25 @@ impl RepositorySource {
         with_file_values(rules, files, &mut below).map_err(failure)
     }
 
-    /// Returns the tree with a commit's mounts added, or all errors of the mounts.
+    /// Assembles a commit, whose tree files and settings these are.
     ///
     /// # Errors
     /// Fails if the mirror cannot be read.
-    pub fn mount(
+    pub fn assemble(
         &mut self,
         revision: &Revision,
-        desired: DesiredTree,
-        mounts: &[DeclaredMount],
+        tree_files: &[Arc<SourceFile>],
+        settings: &RepositorySettings,
         rules: &Rules,
-        vault: &mut Vault,
-    ) -> Result<Result<MountedTree, Vec<Diagnostic>>, Failure> {
-        let limits = self.limits.clone();
-        let mut files = CommitFiles::new(self.mirror()?, revision, &limits).in_directories();
-        mounted(desired, mounts, rules, &mut files, vault).map_err(failure)
+    ) -> Result<Evaluated, Failure> {
+        let mut reader = CommitReader {
+            limits: self.limits.clone(),
+            decrypters: self.decrypters().clone(),
+            mirror: self.mirror()?,
+            revision,
+            rules,
+        };
+        reader.evaluate(tree_files, settings)
     }
 
     /// Returns the znodes of a commit's mounts, with that of each file in place of a `leaves` directory.

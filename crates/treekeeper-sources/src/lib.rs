@@ -10,6 +10,7 @@ mod assembly;
 mod draft;
 mod encrypted_files;
 mod encrypted_rule;
+mod evaluator;
 mod finish;
 mod ignored;
 mod join;
@@ -40,6 +41,7 @@ use treekeeper_treefile::{self as treefile, Diagnostic, FileTree, FileValues, Pa
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
 pub use encrypted_files::Destination;
 pub use encrypted_rule::EncryptedFiles;
+pub use evaluator::{Evaluated, Evaluator, MountedFiles, NamedFiles};
 pub use ignored::ignored_znodes;
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;

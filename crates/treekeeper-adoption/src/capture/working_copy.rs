@@ -1,10 +1,16 @@
 //! The files of a working copy in memory, and their evaluation to a desired tree.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
 
 use treekeeper_model::{DesiredTree, SharedBytes, SourceFile, ZnodePath};
 use treekeeper_sources::validation::Checks;
-use treekeeper_sources::{self as layer, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
+use treekeeper_sources::{
+    self as layer, DeclaredMount, Evaluator, ExpandedMounts, Kind, MountEntry, MountedFile, MountedFiles,
+    NamedFiles, Rules, Vault,
+};
+use treekeeper_treefile::budget::Budget;
 use treekeeper_treefile::{Diagnostic, FileValues, named_files};
 
 /// The bytes of files by name.
@@ -66,34 +72,65 @@ impl WorkingCopy {
 
     /// Returns the desired tree of the working copy, with these files in place of its own.
     pub(super) fn evaluate(&self, files: &Files) -> Result<DesiredTree, Vec<Diagnostic>> {
-        let sources: Vec<SourceFile> = self.tree_files.iter().map(|name| source(files, name)).collect();
-        let rules = Rules {
-            files: values(files, &sources),
-            ..self.rules.clone()
-        };
-        self.mount(layer::evaluate(sources, &rules)?, self.mounts.iter(), files)
+        let sources = Vec::from_iter(self.tree_files.iter().map(|name| Arc::new(source(files, name))));
+        self.assemble(&sources, &self.mounts, files)
     }
 
     /// Returns the znodes of some mounts alone, with their ancestors.
     pub(super) fn znodes_of(&self, mounts: &[&DeclaredMount], files: &Files) -> Option<Znodes> {
-        let nothing = layer::evaluate(Vec::new(), &self.rules).ok()?;
-        let desired = self.mount(nothing, mounts.iter().copied(), files).ok()?;
-        Some(znodes(&desired))
+        let mounts = Vec::from_iter(mounts.iter().copied().cloned());
+        Some(znodes(&self.assemble(&[], &mounts, files).ok()?))
     }
 
-    /// Adds the mounts to a desired tree, selecting their files as a sync does.
-    fn mount<'a>(
+    fn assemble(
         &self,
-        desired: DesiredTree,
-        mounts: impl Iterator<Item = &'a DeclaredMount>,
+        tree_files: &[Arc<SourceFile>],
+        mounts: &[DeclaredMount],
         files: &Files,
     ) -> Result<DesiredTree, Vec<Diagnostic>> {
-        let limits = &self.rules.layer_limits;
+        // The encrypted files are placeholders already.
+        let evaluator = Evaluator {
+            tree_files,
+            mounts,
+            encrypted: &[],
+            rules: &self.rules,
+            is_reference: true,
+        };
+        let Ok(mut evaluated) = evaluator.evaluate(
+            &mut InMemory {
+                files,
+                others: &self.others,
+            },
+            Vault::default(),
+        );
+        evaluated.take_tree()
+    }
+}
+
+/// The files of a working copy, whose mounts are expanded already.
+struct InMemory<'a> {
+    files: &'a Files,
+    others: &'a BTreeMap<String, Kind>,
+}
+
+impl NamedFiles for InMemory<'_> {
+    type Error = Infallible;
+
+    fn values(&mut self, tree_files: &[Arc<SourceFile>], rules: &Rules) -> Result<Option<Rules>, Infallible> {
+        let files = values(self.files, tree_files.iter().map(|file| &**file));
+        Ok(Some(Rules {
+            files,
+            ..rules.clone()
+        }))
+    }
+
+    fn mounted(&mut self, of: &Evaluator<'_>, _: &Budget) -> Result<MountedFiles, Infallible> {
+        let limits = &of.rules.layer_limits;
         let with_files = |declared: &DeclaredMount| {
             let from = &declared.mount.from;
-            let regular = below(files, from).map(|(path, data)| (path, Kind::File, data.clone()));
+            let regular = below(self.files, from).map(|(path, data)| (path, Kind::File, data.clone()));
             // Ignored files and entries that are not regular files are listed too, but without content.
-            let others = below(&self.others, from).map(|(path, kind)| (path, *kind, SharedBytes::default()));
+            let others = below(self.others, from).map(|(path, kind)| (path, *kind, SharedBytes::default()));
             let all: Vec<_> = regular.chain(others).collect();
 
             let listed = all.iter().map(|(path, kind, data)| MountEntry {
@@ -110,12 +147,15 @@ impl WorkingCopy {
                     .into_owned(),
                 data: all[place].2.clone(),
             };
-            Ok((declared.clone(), chosen.into_iter().map(file).collect()))
+            Ok(chosen.into_iter().map(file).collect())
         };
 
-        let mounts = mounts.map(with_files).collect::<Result<_, Vec<Diagnostic>>>()?;
-        // Keep the tree, and drop the warnings.
-        Ok(layer::mount(desired, mounts, limits)?.0)
+        let mounts = ExpandedMounts {
+            mounts: of.mounts.to_vec(),
+            ..ExpandedMounts::default()
+        };
+        let files: Result<_, Vec<Diagnostic>> = of.mounts.iter().map(with_files).collect();
+        Ok(files.map(|files| (mounts, files)))
     }
 }
 
@@ -143,8 +183,8 @@ pub(super) fn source(files: &Files, name: &str) -> SourceFile {
 }
 
 /// Returns the files that values of these tree files name.
-pub(super) fn values(files: &Files, tree_files: &[SourceFile]) -> FileValues {
-    let named = tree_files.iter().flat_map(named_files);
+pub(super) fn values<'a>(files: &Files, tree_files: impl IntoIterator<Item = &'a SourceFile>) -> FileValues {
+    let named = tree_files.into_iter().flat_map(named_files);
     let read = named.filter_map(|name| Some((name.clone(), Ok(files.get(&name)?.clone()))));
     FileValues::Read(read.collect())
 }

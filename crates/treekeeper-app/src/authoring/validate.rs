@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_config::file_error::FileError;
-use treekeeper_engine::{self as engine, Decrypters, MountedTree, SettingsFault};
+use treekeeper_engine::{self as engine, Decrypters, RepositorySettings, SettingsFault};
 use treekeeper_git::{
     self as git, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE,
 };
@@ -17,8 +17,10 @@ use treekeeper_secrets::SecretNames;
 use treekeeper_solr as solr;
 use treekeeper_sources::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::{
-    self as layer, DeclaredMount, EncryptedFiles, ExpandedMounts, MountSources, Rules, Vault,
+    self as layer, DeclaredMount, EncryptedFiles, Evaluated, Evaluator, MountSources, MountedFiles,
+    NamedFiles, Rules,
 };
+use treekeeper_treefile::budget::Budget;
 use treekeeper_treefile::{self as treefile, Diagnostic, Label, directory_of};
 
 use super::schemas;
@@ -144,59 +146,61 @@ impl TreeFiles {
     pub fn judge(&self, rules: &Rules, decrypters: &Decrypters) -> Result<ValidationResult, Problem> {
         let mut rules = rules.clone();
         rules.layers = self.layers.clone();
-        let (settings, mut diagnostics) = self.merged_settings();
-        let MergedSettings {
+        let (
+            MergedSettings {
+                settings,
+                validate,
+                owners,
+            },
+            of_settings,
+        ) = self.merged_settings();
+        let RepositorySettings {
             protect,
-            mut mounts,
-            validate,
-            owners,
+            mounts,
             collections,
             encrypted,
             mut warnings,
-        } = settings;
+            ..
+        } = settings.with_configured(&rules);
+        let mounted = mounts.len();
 
-        let mut source = self.below(Path::new(""));
-        // The names of tree files are relative to the working directory, and so are the names of their value files.
-        let files = self.files.iter().map(|file| &**file);
-        let mut with_values = engine::with_file_values(&rules, files, &mut source)?;
-        // The vault replaces encrypted files with placeholders, and decrypts them once the tree is built. Its
-        // rules need paths from the working directory for value files, and then the original paths for
-        // mounted files.
+        // The names of tree files and of their value files are relative to the working directory.
         let of_values = encrypted
             .iter()
             .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
-        let mut vault = decrypters.vault(&of_values.collect::<Vec<_>>());
-        if let Some(rules) = &mut with_values {
-            vault.replace_encrypted_values(&mut rules.files);
+        let vault = decrypters.vault(&of_values.collect::<Vec<_>>());
+        let evaluator = Evaluator {
+            tree_files: &self.files,
+            // Single files have no directory to read the mounts from.
+            mounts: if self.directory.is_some() { &mounts } else { &[] },
+            encrypted: &encrypted,
+            rules: &rules,
+            is_reference: false,
+        };
+        let Evaluated {
+            desired,
+            errors: mut diagnostics,
+            warnings: of_mounts,
+            mounts: mut expanded,
+            rules,
+        } = evaluator.evaluate(&mut &*self, vault)?;
+        let rules = &rules;
+        if self.directory.is_none() {
+            expanded.mounts = mounts;
         }
-        vault.rules = encrypted.into();
-        let rules = &with_values.unwrap_or(rules);
 
-        // Build the desired tree from the tree files, and then add the mounts.
-        let (desired, found) = layer::read(&self.files, rules);
-        diagnostics.splice(0..0, found);
-        mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
-        let mounted = mounts.len();
+        diagnostics.extend(of_settings);
         warnings.extend(
             self.files
                 .iter()
                 .flat_map(|file| treefile::warnings(file, &rules.secret_names)),
         );
-        let mut expanded = ExpandedMounts::default();
-        let desired = match desired {
-            Some(desired) => match self.mount(desired, &mounts, rules, vault)? {
-                Ok(tree) => {
-                    warnings.extend(tree.warnings);
-                    expanded = tree.mounts;
-                    Some(tree.desired)
-                }
-                Err(found) => {
-                    diagnostics.extend(found);
-                    None
-                }
-            },
-            None => None,
-        };
+        warnings.extend(of_mounts);
+        warnings.extend(
+            desired
+                .iter()
+                .flat_map(|desired| EncryptedFiles::not_compared(&encrypted, desired)),
+        );
 
         // Links, ownership and `[[validate]]` rules are checked only on a tree without errors.
         if let Some(desired) = &desired
@@ -320,43 +324,12 @@ impl TreeFiles {
         found
     }
 
-    /// Returns the tree with these mounts added, if their directory is known, and with its encrypted files decrypted.
-    fn mount(
-        &self,
-        desired: DesiredTree,
-        mounts: &[DeclaredMount],
-        rules: &Rules,
-        mut vault: Vault,
-    ) -> Result<Result<MountedTree, Vec<Diagnostic>>, Problem> {
-        let mounted = match &self.directory {
-            Some(directory) if !mounts.is_empty() => {
-                let mut files = self.below(directory);
-                engine::mounted(desired, mounts, rules, &mut files, &mut vault)?
-            }
-            _ => Ok(MountedTree {
-                desired,
-                mounts: ExpandedMounts {
-                    mounts: mounts.to_vec(),
-                    ..ExpandedMounts::default()
-                },
-                warnings: Vec::new(),
-            }),
-        };
-        let encrypted = Arc::clone(&vault.rules);
-        Ok(mounted.and_then(|mut tree| {
-            tree.desired = vault.open(tree.desired, &rules.layer_limits)?;
-            tree.warnings
-                .extend(EncryptedFiles::not_compared(&encrypted, &tree.desired));
-            Ok(tree)
-        }))
-    }
-
     /// Returns the merged settings of all repository files, and their errors.
     fn merged_settings(&self) -> (MergedSettings<'_>, Vec<Diagnostic>) {
         let mut all = MergedSettings::default();
         let mut diagnostics = Vec::new();
         for (file, layer_directory) in &self.settings {
-            let settings = match engine::repository_settings(file) {
+            let mut settings = match engine::repository_settings(file) {
                 Ok(settings) => settings,
                 Err(fault) => {
                     diagnostics.push(settings_diagnostic(file, fault));
@@ -364,44 +337,41 @@ impl TreeFiles {
                 }
             };
 
-            all.owners.push((file, settings.ownership));
-            all.protect.extend(settings.protect);
-            all.collections.add_layer(settings.collections);
-            all.warnings.extend(settings.warnings);
+            all.owners.push((file, settings.ownership.clone()));
             let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
             all.validate.extend(
                 settings
                     .validate
-                    .into_iter()
+                    .drain(..)
                     .map(|rule| (rule, directory.to_owned())),
             );
-            all.mounts.extend(
-                settings
-                    .mounts
-                    .into_iter()
-                    .map(|declared| match layer_directory.as_str() {
-                        "" | "." => declared,
-                        layer_directory => declared.below(layer_directory),
-                    }),
-            );
-            all.encrypted
-                .extend(settings.encrypted.into_iter().map(|it| it.below(layer_directory)));
+            all.settings.add_layer(settings, layer_directory);
         }
         (all, diagnostics)
+    }
+}
+
+impl NamedFiles for &TreeFiles {
+    type Error = GitError;
+
+    fn values(&mut self, tree_files: &[Arc<SourceFile>], rules: &Rules) -> Result<Option<Rules>, GitError> {
+        let tree_files = tree_files.iter().map(|file| &**file);
+        engine::with_file_values(rules, tree_files, &mut self.below(Path::new("")))
+    }
+
+    fn mounted(&mut self, of: &Evaluator<'_>, budget: &Budget) -> Result<MountedFiles, GitError> {
+        let directory = self.directory.as_deref().unwrap_or(Path::new(""));
+        engine::mounted(of, &mut self.below(directory), budget)
     }
 }
 
 /// The merged settings of all repository files.
 #[derive(Default)]
 struct MergedSettings<'a> {
-    collections: engine::Collections,
-    protect: Vec<Glob>,
-    mounts: Vec<DeclaredMount>,
-    /// Each rule with its directory.
+    settings: RepositorySettings,
+    /// Each validation rule with its directory.
     validate: Vec<(Rule, PathBuf)>,
     owners: Vec<(&'a Arc<SourceFile>, Ownership)>,
-    encrypted: Vec<EncryptedFiles>,
-    warnings: Vec<Diagnostic>,
 }
 
 /// Returns the deepest common ancestor of these directories, which may be one of them.

@@ -21,7 +21,7 @@ use treekeeper_sync::operation::{KnownCommits, Timestamp};
 use treekeeper_treefile::{self as treefile, FileTree};
 
 pub use super::blame_input::BlameInput;
-use treekeeper_engine::{RepositorySettings, RepositorySource};
+use treekeeper_engine::RepositorySource;
 use treekeeper_git::{BlamedCommit, escape};
 use treekeeper_session::ZkError;
 
@@ -287,41 +287,20 @@ fn parsed(
             .with_remedy(Inspect::Files(format!("{revision:.12}")))
     };
 
-    // Read the files that property values refer to. Encrypted files stay placeholders until `vault.open`
-    // decrypts them in the finished tree.
-    let mut with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
-    let mut vault = repository.decrypters().vault(&settings.encrypted);
-    if let Some(rules) = &mut with_values {
-        vault.replace_encrypted_values(&mut rules.files);
-    }
-    let rules = with_values.as_ref().unwrap_or(rules);
-
-    let desired = match layer::read(&files, rules) {
-        (Some(desired), errors) if errors.is_empty() => desired,
-        (_, errors) => return Err(invalid(errors.len())),
-    };
-
-    let RepositorySettings {
-        mounts, ownership, ..
-    } = settings.with_configured(rules);
-    let (desired, mounts) = if mounts.is_empty() {
-        (desired, mounts)
-    } else {
-        let tree = repository
-            .mount(revision, desired, &mounts, rules, &mut vault)?
-            .map_err(|found| invalid(found.len()))?;
-        (tree.desired, tree.mounts.mounts)
-    };
-    let desired = vault
-        .open(desired, &rules.layer_limits)
-        .map_err(|found| invalid(found.len()))?;
+    let settings = settings.with_configured(rules);
+    let mut evaluated = repository.assemble(revision, &files, &settings, rules)?;
+    let desired = evaluated.take_tree().map_err(|found| invalid(found.len()))?;
+    let rules = &evaluated.rules;
 
     // Blame also needs each file's own definitions with their lines, from before the merge.
     let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
     Ok((
         files.into_iter().map(parse).collect(),
-        DesiredTree { ownership, ..desired },
-        mounts,
+        DesiredTree {
+            ownership: settings.ownership,
+            ..desired
+        },
+        evaluated.mounts.mounts,
         rules.clone(),
     ))
 }

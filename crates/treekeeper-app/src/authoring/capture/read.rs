@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_adoption::capture::WorkingCopy;
 use treekeeper_engine as engine;
+use treekeeper_engine::RepositorySettings;
 use treekeeper_git::{self as git, DirectoryFiles, Entry, FileSource, GitError, ReadLimits};
 use treekeeper_model::{Layout, Problem, SecretPaths, SharedBytes, SourceFile, file_path};
 use treekeeper_sources::{DeclaredMount, EncryptedFiles, Rules};
@@ -30,7 +31,7 @@ pub(super) fn working_copy(
 
     let mut tree_files = Vec::new();
     let mut validate = Vec::new();
-    let mut encrypted = Vec::new();
+    let mut merged = RepositorySettings::default();
     for layer in layers {
         let directory = base.join(layer);
         let named = |file: SourceFile| SourceFile {
@@ -46,19 +47,19 @@ pub(super) fn working_copy(
         let Some(file) = git::read_settings(&directory, limits)?.map(named).map(Arc::new) else {
             continue;
         };
-        let settings = match engine::repository_settings(&file) {
+        let mut settings = match engine::repository_settings(&file) {
             Ok(settings) => settings,
             Err(fault) => return Ok(Err(vec![settings_diagnostic(&file, fault)])),
         };
-        copy.ownership = copy.ownership.with(&settings.ownership);
-        copy.mounts
-            .extend(settings.mounts.into_iter().map(|it| it.below(layer)));
-        encrypted.extend(settings.encrypted.into_iter().map(|it| it.below(layer)));
-        let validated = settings.validate.into_iter();
-        validate.extend(validated.map(|rule| (rule, directory.clone())));
+        validate.extend(settings.validate.drain(..).map(|rule| (rule, directory.clone())));
+        merged.add_layer(settings, layer);
     }
-    copy.mounts
-        .extend(rules.mounts.iter().map(DeclaredMount::configured));
+
+    copy.ownership = merged.ownership.clone();
+    let RepositorySettings {
+        mounts, encrypted, ..
+    } = merged.with_configured(rules);
+    copy.mounts = mounts;
 
     if tree_files.is_empty() && copy.mounts.is_empty() {
         // There is nothing to capture into, so repeat the read to return the error that was ignored above.

@@ -55,6 +55,8 @@ pub struct DisplayOptions<'a> {
     pub origins: Option<&'a Origins>,
     /// Whether all changes revert drift.
     pub is_drift: bool,
+    /// Whether the changes of drift go from git to the live data, instead of back.
+    pub is_from_git: bool,
     /// Whether the plan was already applied; if so, the summary of the planned changes is omitted.
     pub is_done: bool,
     /// The hint on how to delete an orphan; nothing is printed if it is empty.
@@ -69,6 +71,7 @@ impl<'a> DisplayOptions<'a> {
             secrets,
             width: self.value_width,
             is_drift: self.is_drift,
+            is_from_git: self.is_from_git,
         }
     }
 }

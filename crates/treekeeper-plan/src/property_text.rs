@@ -45,6 +45,8 @@ pub(crate) struct PropertyView<'a> {
     pub width: Option<usize>,
     /// Whether the old value is drift, and the new one that of the deployed commit.
     pub is_drift: bool,
+    /// Whether it is the other way round.
+    pub is_from_git: bool,
 }
 
 /// One line of a change.
@@ -166,10 +168,10 @@ impl PropertyView<'_> {
     }
 
     fn sides(&self, old: &str, new: &str) -> String {
-        if self.is_drift {
-            format!("live {old}, git {new}")
-        } else {
-            format!("{old} -> {new}")
+        match (self.is_drift, self.is_from_git) {
+            (true, false) => format!("live {old}, git {new}"),
+            (true, true) => format!("live {new}, git {old}"),
+            (false, _) => format!("{old} -> {new}"),
         }
     }
 

@@ -10,6 +10,7 @@ fn change(old: &str, new: &str) -> String {
     let key = HashKey::new([7; 16]);
     let view = PropertyView {
         is_drift: false,
+        is_from_git: false,
         secrets: Secrets::Hashed(SecretNames::built_in(), &key),
         width: Some(60),
     };
@@ -156,6 +157,7 @@ fn texts_are_compared_line_by_line() {
 fn binary_values_are_shown_as_size_and_hash() {
     let view = PropertyView {
         is_drift: false,
+        is_from_git: false,
         secrets: Secrets::Masked(SecretNames::built_in()),
         width: Some(60),
     };
@@ -170,6 +172,7 @@ fn binary_values_are_shown_as_size_and_hash() {
     "#);
     let full = PropertyView {
         is_drift: false,
+        is_from_git: false,
         width: None,
         ..view
     };
@@ -364,6 +367,7 @@ fn secrets_are_masked_in_every_kind_of_diff() {
     }
     let view = PropertyView {
         is_drift: false,
+        is_from_git: false,
         secrets: Secrets::Masked(SecretNames::built_in()),
         width: Some(60),
     };

@@ -51,10 +51,10 @@ impl PropertyView<'_> {
         } else {
             found.content.join("; ")
         };
-        let legend = if self.is_drift && !found.lines.is_empty() {
-            " (- live, + git)"
-        } else {
-            ""
+        let legend = match self.is_drift && !found.lines.is_empty() {
+            true if self.is_from_git => " (- git, + live)",
+            true => " (- live, + git)",
+            false => "",
         };
         lines.push(PropertyLine::Changed(format!("{label}: {only}{words}{legend}")));
 

@@ -46,6 +46,8 @@ pub struct MaskedPlan {
     is_revealed: bool,
     /// Whether long values are shown in full.
     is_full: bool,
+    /// Whether the changes go from git to the live data.
+    is_from_git: bool,
     /// Whether the server check was requested, so that the exit code is that of a sync.
     pub is_checked: bool,
     /// Whether the operator has named a branch.
@@ -94,6 +96,7 @@ impl MaskedPlan {
             key,
             is_revealed: false,
             is_full: false,
+            is_from_git: false,
             is_checked: false,
             names_branch: false,
             is_saved: false,
@@ -278,6 +281,7 @@ impl MaskedPlan {
         }
         MaskedPlan {
             plan: Arc::new(plan),
+            is_from_git: true,
             ..self.clone()
         }
     }
@@ -392,6 +396,7 @@ impl MaskedPlan {
                 self.receipt.preview.origins.as_ref()
             },
             is_drift: view.is_drift,
+            is_from_git: self.is_from_git,
             last_writes: view.last_writes(&self.receipt),
             is_done: self.kind == PlanKind::Done,
             value_width: view.value_width,

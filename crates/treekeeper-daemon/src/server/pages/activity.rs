@@ -83,7 +83,7 @@ impl Row {
                 _ => PLAIN,
             },
             word: label(activity.kind),
-            text: activity.text.clone().into(),
+            text: activity.text.clone(),
             by: activity.by.clone().unwrap_or_default(),
         }
     }
@@ -97,7 +97,7 @@ impl Row {
                 ActionState::Refused | ActionState::Failed | ActionState::Unknown => BAD,
             },
             word: entry.state.into_str(),
-            text: entry.sentence().into(),
+            text: entry.sentence(),
             by: format!("{}, action {}", entry.by, entry.id),
         }
     }

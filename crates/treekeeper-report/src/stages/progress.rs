@@ -353,6 +353,7 @@ fn without_verdict(
     // Without its verdicts, the cluster may as well have passed the commit.
     let is_unknown = match wait {
         Some(Wait::Rejected(_) | Wait::Stopped { .. }) => false,
+        Some(wait) if wait.is_of_stage() && member.is_unread() => true,
         Some(Wait::OtherCommit { .. } | Wait::Outdated { .. }) if member.current().is_none() => true,
         _ => matches!(member.unavailable, Some(Unavailable::Unreadable(_))),
     };

@@ -403,3 +403,25 @@ fn stop_that_arrives_late_is_in_the_audit_log() {
         "{log}"
     );
 }
+
+#[test]
+fn unreachable_cluster_waits_for_no_approval() {
+    let stages = "limits.connect_timeout = '1s'\n[[stage]]\nname = 'prod'\napprove = true\n";
+    let mut fixture = Fixture::builder().clusters(&["prod-1", "prod-2"]).build();
+    fixture.configure_clusters(stages);
+    let commit = fixture.push(1);
+    fixture.run(&format!("approve prod {commit}")).expect(0);
+    for name in ["prod-1", "prod-2"] {
+        fixture.run(&format!("sync --wait --cluster {name}")).expect(0);
+    }
+
+    fixture.clusters.get_mut("prod-2").unwrap().connect = "127.0.0.1:1".to_owned();
+    fixture.configure_clusters(stages);
+    for command in ["fleet".to_owned(), format!("fleet --commit {commit}")] {
+        let shown = fixture.run(&command).stdout;
+        assert!(
+            shown.contains("unreachable") && !shown.contains("approv"),
+            "{shown}"
+        );
+    }
+}

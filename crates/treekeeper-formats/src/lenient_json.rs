@@ -47,7 +47,8 @@ fn skip_comment(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
             _ => {}
         }
     }
-    out.push_str("/*");
+    // A comment without an end is as invalid as such a string.
+    out.push('"');
 }
 
 fn push_token(first: char, rest: &mut Peekable<Chars<'_>>, out: &mut String) {

@@ -16,7 +16,7 @@ use crate::runtime::Runtime;
 use crate::service::Service;
 use crate::store::{follow_ups, ledger, records};
 
-/// The age from which a count is stored again although it has not changed.
+/// The age from which a watcher stores a count again although it has not changed.
 const COUNT_AGE_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 impl<S: Service> Steps<'_, S> {
@@ -77,9 +77,11 @@ impl<S: Service> Steps<'_, S> {
             let Some(after) = after.as_mut().filter(|it| it.obstacle.is_none()) else {
                 continue;
             };
-            let is_recent = before
-                .counted_at
-                .is_some_and(|at| now.duration_since(at) < COUNT_AGE_MAX);
+            // The receipt of a watcher's count has no operation.
+            let is_recent = receipt.follow_up.sync_id.is_none()
+                && before
+                    .counted_at
+                    .is_some_and(|at| now.duration_since(at) < COUNT_AGE_MAX);
             if after.count != before.count || !is_recent {
                 after.counted_at = Some(now);
             }

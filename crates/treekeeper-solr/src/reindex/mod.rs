@@ -181,6 +181,10 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
     /// Updates the count, and returns whether the index is known to hold nothing from another schema.
     async fn is_clean(&self, reindex: &mut Reindex) -> Result<bool, Uncounted> {
         let recounted = self.recount(reindex).await?;
+        if recounted.is_some() && !segments::show_every_change(reindex) {
+            return Ok(false);
+        }
+
         let (schema, index) = self.read(reindex, recounted.is_some()).await?;
         let formats = schema.formats(&reindex.formats).ok_or_else(unreadable_schema)?;
         let old = match recounted {

@@ -5,7 +5,7 @@
 use treekeeper_model::reindex::{Marks, Reindex};
 
 use crate::load_times::COUNTER_BITS;
-use crate::schema::{Index, outdated};
+use crate::schema::{Index, is_visible, outdated};
 
 /// Returns the time of each shard's newest segment, or that of the shard's bound if it is earlier.
 pub(super) fn newest(index: &Index, bounds: &Marks) -> Marks {
@@ -46,4 +46,10 @@ pub(super) fn old_documents(index: &Index, reindex: &Reindex) -> u64 {
         }
     }
     old
+}
+
+/// Returns whether the segments alone can show that no document is old.
+pub(super) fn show_every_change(Reindex { batches, formats, .. }: &Reindex) -> bool {
+    let mut earlier = batches.iter().map(|batch| &batch.formats);
+    earlier.all(|old| outdated(old, formats).all(|field| is_visible(field, old, formats)))
 }

@@ -91,8 +91,7 @@ impl LiveSchema {
     /// Returns whether an index without a contradicting form can still hold values in the formats `old`.
     pub(crate) fn may_hide(&self, index: &Index, old: &Formats, now: &Formats) -> bool {
         outdated(old, now).any(|field| {
-            let [before, after] = [old, now].map(|formats| formats.get(field)?.split('.').next());
-            let is_visible = before != after && ![before, after].contains(&Some(HIDDEN));
+            let is_visible = is_visible(field, old, now);
             let mut held = index.fields.iter().filter(|(name, _)| self.covers(field, name));
             // `None` is a form that is not understood.
             held.any(|(_, forms)| !is_visible || forms.contains(&None))
@@ -114,6 +113,12 @@ impl LiveSchema {
 pub(crate) fn outdated<'a>(old: &'a Formats, now: &'a Formats) -> impl Iterator<Item = &'a String> {
     now.keys()
         .filter(|field| !now[*field].is_empty() && old.get(*field) != now.get(*field))
+}
+
+/// Returns whether segments show if a field has its format in `old` or that in `now`.
+pub(crate) fn is_visible(field: &str, old: &Formats, now: &Formats) -> bool {
+    let [before, after] = [old, now].map(|formats| formats.get(field)?.split('.').next());
+    before != after && ![before, after].contains(&Some(HIDDEN))
 }
 
 impl Schema {

@@ -29,7 +29,7 @@ mod validate;
 pub(crate) use self::index::Index;
 pub use check::SchemaCheck;
 pub use finding::{FindingKind, SchemaFinding, abridged};
-pub(super) use formats::{LiveSchema, outdated};
+pub(super) use formats::{LiveSchema, is_visible, outdated};
 pub use index::{IndexQuery, Indexes, read_indexes};
 pub use load::LoadCheck;
 pub use validate::contradictions;

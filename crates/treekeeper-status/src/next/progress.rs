@@ -200,7 +200,7 @@ impl Situation<'_> {
         if self.has(Kind::NoDaemon) {
             return Some(self.awaited(
                 "wait for the next count",
-                "count the old documents again with a sync of",
+                "count the old documents again, and see how to reindex them, with a sync of",
             ));
         }
         let has_old_documents = |it: &&ReindexReport| {

@@ -4,6 +4,7 @@
 mod busy;
 mod collections;
 mod limits;
+mod refusals;
 mod reindex;
 mod replicas;
 mod schema;

@@ -43,13 +43,11 @@ const EXCLUSIONS: [(&[Switch], &[Switch]); 6] = [
 ];
 
 /// The switches that the classes of a family refuse, whether the field or its type has them.
-const UNSUPPORTED: [(Family, Switch); 6] = [
+const UNSUPPORTED: [(Family, Switch); 4] = [
     (Family::Text, ("docValues", true)),
     (Family::Vector, ("docValues", true)),
-    (Family::Enum, ("docValues", false)),
     (Family::PrefixTree, ("docValues", true)),
     (Family::PrefixTree, ("omitNorms", false)),
-    (Family::PrefixTree, ("termVectors", true)),
 ];
 
 /// Returns why Solr refuses the element of a field, whose effective definition is `field`.

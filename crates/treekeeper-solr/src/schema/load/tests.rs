@@ -275,3 +275,68 @@ fn deleted_file_is_a_fault_if_solr_still_needs_it() {
     );
     assert_eq!(faults(&live, &[custom, ("own.xml", text.as_bytes()), words]), "");
 }
+
+#[test]
+fn deleted_include_is_a_fault_unless_it_has_a_fallback() {
+    let config = |inner: &str| {
+        format!(
+            "<config xmlns:xi='http://www.w3.org/2001/XInclude'><xi:include href='a.xml'>{inner}</xi:include></config>"
+        )
+    };
+    let part = ("a.xml", &b"<query/>"[..]);
+    let plain = config("");
+    assert_snapshot!(faults(&[part], &[(CONFIG_FILE, plain.as_bytes())]), @"FailsToLoad: a.xml: not in the configset, but another file includes it");
+
+    let optional = config("<xi:fallback/>");
+    assert_eq!(faults(&[part], &[(CONFIG_FILE, optional.as_bytes())]), "");
+    let unneeded = config("<xi:fallback><xi:include href='b.xml'/></xi:fallback>");
+    assert_eq!(
+        faults(
+            &[("b.xml", b"<query/>")],
+            &[(CONFIG_FILE, unneeded.as_bytes()), part]
+        ),
+        ""
+    );
+}
+
+#[test]
+fn line_of_a_word_list_is_a_fault_if_it_cannot_be_parsed() {
+    let synonyms = "<filter name='synonymGraph' synonyms='w.txt'/>";
+    let mapping = "<charFilter class='solr.MappingCharFilterFactory' mapping='w.txt'/>";
+    let stems = "<filter name='stemmerOverride' dictionary='w.txt'/>";
+    for (component, valid, invalid) in [
+        (synonyms, "a, b,", "a, b, "),
+        (synonyms, r"a\=>b => c", "a => b => c"),
+        (mapping, r#""a"=>"""#, "a => b"),
+        (stems, "mice\tmouse", "mice mouse"),
+    ] {
+        let schema = analyzed(component);
+        let found = |line| {
+            let list = format!("# words\r\n{line}\r\n");
+            faults(
+                &[],
+                &[("schema.xml", schema.as_bytes()), ("w.txt", list.as_bytes())],
+            )
+        };
+        assert_eq!(found(valid), "");
+        assert!(found(invalid).ends_with("at line 2\n"), "{invalid}");
+    }
+}
+
+#[test]
+fn contradictory_attributes_and_a_lost_version_are_faults() {
+    let old = schema("<field name='_version_' type='key'/>");
+    let new = schema(
+        "<field name='a' type='key' indexed='false' termVectors='true'/><copyField source='*' dest='*_b'/>\
+         <fieldType name='c' class='solr.StrField'><analyzer/></fieldType>\
+         <fieldType name='text' class='solr.TextField' docValues='true'/><field name='d' type='text'/>\
+         <field name='fine' type='text' docValues='false' indexed='false' omitNorms='true'/>",
+    );
+    assert_snapshot!(faults(&[("schema.xml", old.as_bytes())], &[("schema.xml", new.as_bytes())]), @r#"
+    FailsToLoad: c: a StrField with an analyzer
+    FailsToLoad: d: a TextField with docValues
+    FailsToLoad: a: defined with indexed="false", but termVectors="true"
+    FailsToLoad: *_b: not a dynamic field, but a copyField writes to it
+    FailsToLoad: _version_: not a field with one value that can be searched and read, which SolrCloud requires
+    "#);
+}

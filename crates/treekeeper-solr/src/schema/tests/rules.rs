@@ -118,7 +118,7 @@ fn change_without_a_rule_is_reported_as_not_checked() {
         default='NOW/DAY' =>
         sofa => couch
         template => other
-        {\"params\" => {params
+        {\"params\" => {{params
         <!--C--> => <codecFactory class='x'/><indexConfig><lockType>none</lockType></indexConfig>
         <!--Q--> => <filter name='porterStem'/>
         <!--S--> => <similarity class='x'/>

@@ -187,3 +187,75 @@ fn late_count_knows_the_new_documents_on_solr_9() {
 fn late_count_knows_the_new_documents_on_solr_10() {
     late_count_knows_the_new_documents(SOLR_10);
 }
+
+/// Returns the advised reindexes as `FIELDS OLD/TOTAL` after a sync, and checks that they change no exit code.
+fn advised(shop: &Shop) -> String {
+    shop.treekeeper.run(&["sync"]).expect(0);
+    let status = shop
+        .treekeeper
+        .run(&["status", "--json", "--exit-code"])
+        .expect(0)
+        .stdout;
+    let status: Value = serde_json::from_str(&status).unwrap();
+    let all = status["after_sync"]["advised_reindexes"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let described = all.map(|it| {
+        format!(
+            "{} {}/{}",
+            it["fields"], it["documents"]["old"], it["documents"]["total"]
+        )
+    });
+    Vec::from_iter(described).join(", ")
+}
+
+fn analyzer_change_is_listed_until_its_last_document(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    solr.open_shop(1);
+    create(&solr, "empty", "shop");
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    let update = |documents: &str| solr.ask("products/update?commit=true", documents);
+    let replace = |old: &'static str, new: &'static str| {
+        shop.edit("managed-schema.xml", |text| text.replace(old, new));
+        shop.commit();
+    };
+    replace(
+        "</schema>",
+        "<field name='stock' type='pint' indexed='false' stored='false'/></schema>",
+    );
+    assert_eq!(advised(&shop), "");
+    update(r#"[{"id":"1","name_t":"sofa","stock":1},{"id":"2","name_t":"rug","stock":1}]"#);
+
+    // Many dynamic fields read this list at index time, and the documents have one of them.
+    shop.edit("stopwords.txt", |text| text + "the\n");
+    shop.commit();
+    assert_eq!(advised(&shop), r#"["*_t"] 2/2"#);
+    let in_place = r#"[{"id":"1","stock":{"set":5}},{"id":"2","stock":{"set":5}}]"#;
+    solr.ask(
+        "products/update?commit=true&update.partial.requireInPlace=true",
+        in_place,
+    );
+    assert_eq!(advised(&shop), r#"["*_t"] 2/2"#);
+    update(r#"[{"id":"1","name_t":"sofa"},{"id":"2","name_t":"rug"}]"#);
+    assert_eq!(advised(&shop), "");
+
+    let rule = "<copyField source='name_t' dest='_text_'/></schema>";
+    replace("</schema>", rule);
+    assert_eq!(advised(&shop), r#"["name_t -> _text_"] 2/2"#);
+    update(r#"[{"id":"1","name_t":"sofa"}]"#);
+    assert_eq!(advised(&shop), r#"["name_t -> _text_"] 1/2"#);
+    replace(rule, "</schema>");
+    assert_eq!(advised(&shop), "");
+}
+
+#[test]
+fn analyzer_change_is_listed_until_its_last_document_on_solr_9() {
+    analyzer_change_is_listed_until_its_last_document(SOLR_9);
+}
+
+#[test]
+fn analyzer_change_is_listed_until_its_last_document_on_solr_10() {
+    analyzer_change_is_listed_until_its_last_document(SOLR_10);
+}

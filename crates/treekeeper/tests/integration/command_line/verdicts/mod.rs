@@ -8,6 +8,7 @@ mod other_machines;
 mod retry;
 mod rollbacks;
 pub(super) mod solr;
+mod solr_advice;
 mod solr_collections;
 mod solr_faults;
 mod solr_files;

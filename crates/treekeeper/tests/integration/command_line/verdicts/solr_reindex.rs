@@ -31,7 +31,7 @@ fn reindex_is_owed_until_no_old_document_is_left() {
     A reindex is owed for shop.
     state     reindex
     reindex   shop: 3 of 3 documents predate <next short> "Edit" (last counted 0s ago)
-    next      count the old documents again with a sync of <next short> "Edit": `treekeeper sync --revision <next short>`
+    next      count the old documents again, and see how to reindex them, with a sync of <next short> "Edit": `treekeeper sync --revision <next short>`
     deployed  <next short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
@@ -66,6 +66,19 @@ fn count_reads_no_segments_and_no_documents() {
     shop.node().requests.clear();
     shop.run("sync").expect(0);
     assert_eq!((requests(&shop, "GET"), requests(&shop, "rows=0")), (2, 2));
+}
+
+#[test]
+fn restored_backup_in_the_form_of_the_schema_owes_nothing() {
+    let shop = indexed();
+    commit_schema(&shop, "Long", "");
+    shop.run("sync --allow-reindex shop").expect(0);
+    assert!(row(&shop).contains("3 of 3"));
+
+    // The documents of a backup keep their old versions.
+    shop.node().fields.insert("price", "------------:1:1:8");
+    shop.run("sync").expect(0);
+    assert_eq!(row(&shop), "");
 }
 
 #[test]

@@ -35,9 +35,10 @@ pub fn to_allow<'a>(
 ) -> Vec<(&'static str, Vec<&'a Allowed>)> {
     let is_of_index = |entry: &&Allowed| is_of_base && entry.kind() == AllowKind::Reindex;
     let (of_index, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_of_index);
+    let has_prune = others.iter().any(|entry| entry.kind() == AllowKind::Prune);
     let (prunes, others) = others
         .into_iter()
-        .partition(|entry| entry.kind() == AllowKind::Prune);
+        .partition(|entry| has_prune && entry.kind() != AllowKind::Reindex);
     let mut groups = vec![
         (TO_ALLOW_UNREAD_INDEX, of_index),
         (TO_PRUNE, prunes),

@@ -262,6 +262,7 @@ fn check_refuses_a_schema_that_an_index_could_not_take() {
     assert_snapshot!(request.fixture.words(&request.plan("--check").expect(3).stderr), @r#"
     Planned against the merge base <base short> "Edit"; the cluster was not read.
     Plan for commit <head short> "Edit":
+    note: no Solr has loaded shop; a review finds only some faults
     A sync would be blocked now:
       - [TK1031] price: pint -> string. If a collection of shop holds this field, Solr would refuse new documents and fail queries on it.
     If no document has this field, or you will reindex, add this entry to treekeeper.toml (for clusters with `allow_from_git`):

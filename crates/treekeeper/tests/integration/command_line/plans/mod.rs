@@ -9,5 +9,6 @@ mod long_comments;
 pub(super) mod markdown;
 pub(super) mod saved_plans;
 pub(super) mod server_checks;
+mod true_reviews;
 mod without_effect;
 pub(super) mod worktree;

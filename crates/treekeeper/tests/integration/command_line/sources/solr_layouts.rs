@@ -187,6 +187,19 @@ fn init_mounts_the_directory_that_holds_a_live_configset() {
 }
 
 #[test]
+fn init_names_a_configset_that_stands_beside_other_files() {
+    let fixture = with_configsets(&[("shop", "<config/>")]);
+    let tests = ["a_spec.rb", "b_spec.rb", "c_spec.rb", "d_spec.rb"].map(|name| (name, "# a test"));
+    fixture.commit("own", &[&tests[..], &[("solrconfig.xml", "<config/>")]].concat());
+
+    let warnings = fixture.said(&["init", "--yes", &fixture.repository.url()]);
+    assert!(
+        warnings.contains("/configs/shop was copied, because the top of the repository"),
+        "{warnings}"
+    );
+}
+
+#[test]
 fn init_warns_of_an_excluded_solrconfig_and_both_overrides_work() {
     let fixture = with_configsets(&[("shop", "<config><!-- Basic dXNlcjpwYXNz --></config>")]);
     let output = fixture

@@ -9,8 +9,8 @@ use crate::line::{Line, Word};
 
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`";
-const LEFT_HINT: &str = "this configuration lacks the settings for that; a daemon does it if one runs, or else \
-                         the next sync on a configured machine";
+const LEFT_HINT: &str = "this configuration lacks the settings for that; a daemon does it if one runs, or \
+                         else the next sync on a configured machine";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
 pub(crate) fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {

@@ -5,8 +5,6 @@ mod json;
 mod monitoring;
 mod quotations;
 #[cfg(test)]
-mod row_tests;
-#[cfg(test)]
 mod tests;
 mod text;
 

@@ -1,5 +1,7 @@
 //! The state and the sentence that follow from observations.
 
+mod rows;
+
 use std::sync::Arc;
 
 use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};

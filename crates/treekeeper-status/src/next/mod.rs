@@ -253,6 +253,16 @@ impl Situation<'_> {
 
             // The remaining steps would only continue with the failed commit, or are refused during a stop.
             _ if self.failed.is_some() || self.has(Kind::Stopped) => Vec::new(),
+            _ => self.steps_of_progress(condition),
+        }
+    }
+
+    /// Returns the steps of a condition that concerns the way of a sound commit to its verdict.
+    fn steps_of_progress(&self, condition: &Condition) -> Vec<Step> {
+        use Condition as Is;
+        let wait = |text| Step::new(StepKind::Wait, text);
+
+        match condition {
             Is::Applying { commit, is_rollback } => vec![self.completion(
                 commit.as_ref(),
                 if *is_rollback {
@@ -295,18 +305,7 @@ impl Situation<'_> {
             Is::Observing if self.next_commit().is_some() || self.has(Kind::HeldBack) => Vec::new(),
             Is::Starting | Is::Observing => vec![wait("wait until the daemon has compared the tree")],
             Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
-            Is::BetweenBatches
-            | Is::PausedUnderStop
-            | Is::HostsAtFault
-            | Is::FailedInStage(_)
-            | Is::NoDaemon(_)
-            | Is::Unconfigured
-            | Is::Reverted
-            | Is::Reintroduced
-            | Is::NeverSynced
-            | Is::NoRepository
-            | Is::Locked
-            | Is::Standby => Vec::new(),
+            _ => Vec::new(),
         }
     }
 }

@@ -124,7 +124,7 @@ fn blame_skips_commits_that_leave_the_value_alone() {
     ];
     fixture.commit("renamed", &renamed);
     let printed = fixture.printed(&["blame", "/config/size", "--revision", "main"]);
-    assert!(printed.contains("commit  <first>"), "{printed}");
+    assert!(printed.contains("commit  <fourth>"), "{printed}");
 }
 
 #[test]

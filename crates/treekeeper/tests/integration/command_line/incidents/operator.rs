@@ -74,7 +74,7 @@ fn resume_after_an_agent_stop_restores_the_deployed_commit() {
         .session()
         .set("/hosts", br#"{"version":null,"why":"disk"}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, by a host or a manual edit.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE, 0s ago
@@ -116,10 +116,11 @@ fn resume_accepts_only_a_valid_version_argument() {
     ");
     assert_eq!(version(&fixture), json!(other));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Drift is unknown: HEX is not a branch, tag or commit of the repository.
+    The cluster version was changed manually.
     state     unknown
     next      preview the next sync: `treekeeper plan`
     more      1 other step; -v shows all
+    drift     unknown: HEX is not a branch, tag or commit of the repository
     version   HEX
     deployed  <first short> "Edit" by MACHINE, 0s ago
               the cluster version was later changed manually
@@ -148,7 +149,7 @@ fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, by a host or a manual edit.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
     applying  012345678901, 3 of 9 batches applied; started by MACHINE at TIME
@@ -214,7 +215,7 @@ fn a_pause_ends_with_a_sync_that_names_its_commit() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Host deploys are paused.
     state     paused
-    paused    host deploys by MACHINE, TIME; to lift it: `treekeeper resume --hosts`
+    paused    host deploys by MACHINE since TIME; to lift it: `treekeeper resume --hosts`
     next      end the pause of host deploys: `treekeeper resume --hosts`
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)

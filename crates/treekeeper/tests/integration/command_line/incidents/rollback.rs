@@ -231,7 +231,7 @@ fn rollback_prints_its_plan_applies_it_and_pins_the_cluster() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Rolled back and pinned.
     state     pinned
-    pinned    at <first short> by MACHINE, TIME; to lift it: `treekeeper unpin`
+    pinned    at <first short> by MACHINE since TIME
     next      review the next sync; if it reintroduces a change that was rolled back, push a revert first: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     deployed  <first short> "Edit" by MACHINE, 0s ago

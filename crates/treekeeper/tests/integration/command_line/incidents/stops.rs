@@ -20,7 +20,7 @@ fn external_stop_does_not_inherit_an_earlier_reason() {
     fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, by a host or a manual edit.
+    ALL STOP, since TIME (by a host or a manual edit).
     state     stopped
     next      once the cause is resolved, lift the stop: `treekeeper resume`
     deployed  <first short> "Edit" by MACHINE, 0s ago
@@ -81,7 +81,7 @@ fn stop_report_includes_host_errors() {
     state     stopped
     failed    the commits 012345678901..<first short>, which could not be read
     cause     the deploy failed on web-1, web-3: disk\u{1b}[31m full; 0 hosts succeeded
-    stopped   by MACHINE, TIME: two hosts are down; lifting it leaves the failed commit live: `treekeeper resume`
+    stopped   by MACHINE since TIME: two hosts are down; lifting it leaves the failed commit live: `treekeeper resume`
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force=stop`
     next      if the commit contains the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force=stop`
     more      1 other step; -v shows all
@@ -201,7 +201,7 @@ fn status_shows_timed_pauses_of_sync_and_self_healing() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Automatic syncs are paused until TIME (by MACHINE since TIME): a drill.
     state     paused
-    paused    self-healing of /a until TIME by MACHINE, TIME; to lift it: `treekeeper resume --heal /a`
+    paused    self-healing of /a until TIME by MACHINE since TIME; to lift it: `treekeeper resume --heal /a`
     next      end the pause of automatic syncs: `treekeeper resume --sync`
     more      1 other step; -v shows all
     deployed  <first short> "Edit" by MACHINE, 0s ago

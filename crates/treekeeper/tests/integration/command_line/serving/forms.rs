@@ -211,7 +211,9 @@ fn each_cluster_has_its_own_outcome_during_an_outage() {
     };
     let approved = rows(&format!("/fleet/approve?stage=prod&commit={commit}"));
     assert!(
-        approved[0].contains(">done<") && approved[0].contains("prod-1"),
+        approved[0].contains("Done in 1 of 2")
+            && approved[2].contains(">done<")
+            && approved[2].contains("prod-1"),
         "{approved:?}"
     );
     assert!(

@@ -243,7 +243,7 @@ fn situations() -> impl Iterator<Item = (&'static str, StatusInputs)> {
 
 fn text(known: &StatusInputs, rows: Rows) -> String {
     let status = ClusterStatus::of(known);
-    super::status_text(
+    crate::status::status_text(
         &status,
         &Default::default(),
         &Default::default(),

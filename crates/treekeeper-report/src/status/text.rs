@@ -82,8 +82,9 @@ pub fn status_text(
     lines.extend(busy.map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))));
 
     let shown = |text: &Phrase| match rows {
-        Rows::Notable => condensed(&text.printable()),
-        Rows::All => text.printable(),
+        // Whoever has asked for a fetch needs its whole error.
+        Rows::Notable if !status.known.git.is_missed => condensed(&text.printable()),
+        _ => text.printable(),
     };
     let mut text = format!("{}\n", shown(&headline.sentence));
     text.extend(lines.iter().map(|(name, line)| row(name, &shown(line))));

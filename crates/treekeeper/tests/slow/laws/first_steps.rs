@@ -330,7 +330,7 @@ fn first_suggested_step_for_a_stage_is_safe_and_converges() {
 }
 
 #[test]
-fn status_suggests_a_restart_when_a_failure_persists_after_rollback() {
+fn status_suggests_a_diagnosis_when_a_failure_persists_after_rollback() {
     for (clusters, is_reverted_first) in [
         (&["only"][..], false),
         (&["only"], true),
@@ -346,7 +346,9 @@ fn status_suggests_a_restart_when_a_failure_persists_after_rollback() {
         }
         let status = scene.status(clusters[0], &story);
         assert!(
-            status["next_steps"][0]["text"].to_string().contains("restart"),
+            status["next_steps"][0]["text"]
+                .to_string()
+                .contains("still fails"),
             "{story}\n{status}"
         );
 
@@ -356,7 +358,10 @@ fn status_suggests_a_restart_when_a_failure_persists_after_rollback() {
                 .fixture
                 .run(&format!("sync --wait --cluster {}", clusters[0]));
             assert!(
-                !scene.status(clusters[0], &story).to_string().contains("restart"),
+                !scene
+                    .status(clusters[0], &story)
+                    .to_string()
+                    .contains("still fails"),
                 "{story}"
             );
             scene.deploy(1);

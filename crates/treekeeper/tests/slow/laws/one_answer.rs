@@ -142,7 +142,10 @@ fn check(case: &Case) {
     let published = || comparison.get(&format!("/api/v1/clusters/{cluster}/status"));
     wait(case.name, || {
         let status: Value = serde_json::from_str(&published()).unwrap_or_default();
+        let is_recovering =
+            case.name.starts_with("rolled back") && !status["sentence"].to_string().contains("has recovered");
         words(&status) == case.words
+            && !is_recovering
             && status["blockers"].as_array().is_some_and(|it| {
                 it.is_empty() || status["target"] != status["commit"] || case.name == "stopped"
             })

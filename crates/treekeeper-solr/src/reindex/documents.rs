@@ -181,13 +181,13 @@ impl<'a, N: Nodes> Documents<'a, N> {
             return Err(self.refused("returns partial results"));
         }
         // An alias of this name can also lead to the collection and to others.
-        let is_own = |(address, info): (&String, &Value)| {
-            let responder = format!("{address} {info}");
+        let is_own = |responder: String| {
             let mut cores = self.collection.replicas.iter();
             cores.any(|replica| responder.contains(&format!("/{}", replica.core)))
         };
-        let responders = body["shards.info"].as_object().filter(|all| !all.is_empty());
-        if !responders.is_some_and(|all| all.iter().all(is_own)) {
+        let shards = body["shards.info"].as_object().into_iter().flatten();
+        let responders = Vec::from_iter(shards.map(|(address, info)| format!("{address} {info}")));
+        if responders.is_empty() || !responders.into_iter().all(is_own) {
             return Err(self.refused("reached another collection, so the name may also be an alias"));
         }
         Ok(body["response"].clone())

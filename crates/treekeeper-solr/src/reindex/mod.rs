@@ -226,7 +226,10 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
             reindex.reloads = reindex.reloads.saturating_add(1);
         }
 
-        let Some(documents) = self.documents(reindex).filter(|_| reindex.reloads == 0) else {
+        if reindex.reloads > 0 {
+            return Ok(None);
+        }
+        let Some(documents) = self.documents(reindex) else {
             return Ok(None);
         };
         match count(&documents, reindex).await {

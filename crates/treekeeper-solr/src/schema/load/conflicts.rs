@@ -70,7 +70,10 @@ pub(super) fn of_field(element: &Element, field: &Field) -> Option<String> {
     }
 
     let field_type = &field.field_type;
-    let family = field_type.family.filter(|_| field_type.variables.is_empty())?;
+    let family = field_type.family?;
+    if !field_type.variables.is_empty() {
+        return None;
+    }
     if field.is("large") && field.is("stored") && (field.is("multiValued") || field.number().is_some()) {
         return Some("large, but has multiple values or is a number".to_owned());
     }

@@ -120,8 +120,9 @@ impl Inspection {
                 found.extend(self.of_word_lists(schema, documents));
                 found.extend(of_attributes(schema));
                 found.extend(missing_parts(schema).filter(|it| is_missed(&it.subject)));
-                found.extend(lost_version(&SolrConfig::of(live, own), &config));
-                contradictions.extend(of_schema(schema, documents));
+                let definitions = Schema::of(schema, &mut Resources::new(&documents.files));
+                found.extend(lost_version(&SolrConfig::of(live, own), &definitions));
+                contradictions.extend(of_schema(schema, &definitions));
                 let missing = contradictions::missing_files(schema, documents).into_iter();
                 contradictions.extend(missing.filter(|it| is_missed(&it.fault.subject)));
             }
@@ -300,10 +301,9 @@ fn of_attributes(schema: &Xml) -> Vec<SchemaChange> {
     found
 }
 
-fn of_schema<'a>(xml: &'a Xml, documents: &Documents) -> Vec<Contradiction<'a>> {
-    let schema = Schema::of(xml, &mut Resources::new(&documents.files));
-    let mut found = contradictions::of_schema(xml, &schema);
-    found.extend(of_definitions(xml, &schema));
+fn of_schema<'a>(xml: &'a Xml, schema: &Schema) -> Vec<Contradiction<'a>> {
+    let mut found = contradictions::of_schema(xml, schema);
+    found.extend(of_definitions(xml, schema));
     let read: BTreeSet<_> = read_by_solr(xml).map(ptr::from_ref).collect();
     found.retain(|it| read.contains(&ptr::from_ref(it.element)));
 
@@ -385,23 +385,27 @@ fn pattern_fault<'a>(rule: &'a Element, schema: &Schema) -> Option<(&'a str, &'s
 }
 
 /// Returns the fault that the field for versions, which SolrCloud requires, is gone or cannot be used any longer.
-fn lost_version(live: &SolrConfig<'_>, new: &SolrConfig<'_>) -> Option<SchemaChange> {
-    let has_version = |config: &SolrConfig<'_>| {
-        let documents = config.documents;
-        let schema = Schema::of(
-            documents.xml(config.schema_file()),
-            &mut Resources::new(&documents.files),
-        );
-        let Some(field) = schema.lookup(VERSION_FIELD) else {
-            return schema.may_have(VERSION_FIELD);
-        };
-        let is_usable = field.is("docValues") || (field.is("indexed") && field.is("stored"));
-        field.form().is_err() || field.assumed().next().is_some() || (is_usable && !field.is("multiValued"))
-    };
+fn lost_version(live: &SolrConfig<'_>, new: &Schema) -> Option<SchemaChange> {
+    let documents = live.documents;
+    if has_version(new) || !documents.has(live.schema_file()) {
+        return None;
+    }
+
+    let old = Schema::of(
+        documents.xml(live.schema_file()),
+        &mut Resources::new(&documents.files),
+    );
     let cause = "not a field with one value that can be searched and read, which SolrCloud requires";
-    let had_schema = live.documents.has(live.schema_file());
-    (had_schema && !has_version(new) && has_version(live))
-        .then(|| SchemaChange::new(Effect::FailsToLoad, VERSION_FIELD, cause))
+    has_version(&old).then(|| SchemaChange::new(Effect::FailsToLoad, VERSION_FIELD, cause))
+}
+
+/// Returns whether a schema has a usable field for versions, or may have one.
+fn has_version(schema: &Schema) -> bool {
+    let Some(field) = schema.lookup(VERSION_FIELD) else {
+        return schema.may_have(VERSION_FIELD);
+    };
+    let is_usable = field.is("docValues") || (field.is("indexed") && field.is("stored"));
+    field.form().is_err() || field.assumed().next().is_some() || (is_usable && !field.is("multiValued"))
 }
 
 /// Returns why a field cannot be the unique key.

@@ -184,14 +184,16 @@ impl FleetAction {
 
     /// Notes in a few clusters which ones have taken the stop, so that it is not reported as due while one is down.
     async fn note_taken(&self, fleet: &[Participant]) {
-        let outcomes = self.report().clusters.clone().into_iter();
-        let (taken, missed): (Vec<_>, Vec<_>) =
-            outcomes.partition(|it| it.action.state == ActionState::Succeeded);
-        let taken: Vec<String> = taken.into_iter().map(|it| it.name).collect();
+        let mut taken = Vec::new();
+        for cluster in &self.report().clusters {
+            if cluster.action.state == ActionState::Succeeded {
+                taken.push(cluster.name.clone());
+            }
+        }
 
         let reached = fleet
             .iter()
-            .filter(|(name, _)| missed.iter().all(|it| it.name != *name));
+            .filter(|(name, _)| !self.is_for(name) || taken.contains(name));
         let witnesses = reached
             .filter_map(|(_, service)| service.as_ref().ok())
             .take(WITNESSES_MAX);

@@ -46,7 +46,7 @@ pub fn status_text(
         Vec::from_iter(shown.flat_map(|fact| fact_lines(fact, status, reader, rows, now)))
     };
 
-    // What has happened comes before the next steps.
+    // Failures and holds are listed before the next steps.
     let mut lines = vec![("state", status.state().into_str().into())];
     lines.extend(
         status
@@ -82,7 +82,7 @@ pub fn status_text(
     lines.extend(busy.map(|busy| ("busy", phrase!("{} since {}", busy.work, busy.since))));
 
     let shown = |text: &Phrase| match rows {
-        // Whoever has asked for a fetch needs its whole error.
+        // With `--fetch`, the error of the fetch is shown in full.
         Rows::Notable if !status.known.git.is_missed => condensed(&text.printable()),
         _ => text.printable(),
     };

@@ -253,11 +253,36 @@ impl Situation<'_> {
 
             // The remaining steps would only continue with the failed commit, or are refused during a stop.
             _ if self.failed.is_some() || self.has(Kind::Stopped) => Vec::new(),
-            _ => self.steps_of_progress(condition),
+            Is::Applying { .. }
+            | Is::Undeployed
+            | Is::VersionChanged
+            | Is::Released(_)
+            | Is::HostsGone
+            | Is::SearchFails { .. }
+            | Is::ReindexOwed(_)
+            | Is::ReloadDelayed(_)
+            | Is::Reloading(_)
+            | Is::Watching(_)
+            | Is::Overdue(_)
+            | Is::Starting
+            | Is::Observing
+            | Is::Ungated(_) => self.steps_of_progress(condition),
+            Is::BetweenBatches
+            | Is::PausedUnderStop
+            | Is::HostsAtFault
+            | Is::FailedInStage(_)
+            | Is::NoDaemon(_)
+            | Is::Unconfigured
+            | Is::Reverted
+            | Is::Reintroduced
+            | Is::NeverSynced
+            | Is::NoRepository
+            | Is::Locked
+            | Is::Standby => Vec::new(),
         }
     }
 
-    /// Returns the steps of a condition that concerns the way of a sound commit to its verdict.
+    /// Returns the steps of a condition that lies between a commit and its verdict.
     fn steps_of_progress(&self, condition: &Condition) -> Vec<Step> {
         use Condition as Is;
         let wait = |text| Step::new(StepKind::Wait, text);

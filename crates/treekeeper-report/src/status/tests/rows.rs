@@ -27,7 +27,7 @@ const NOW: &str = "2026-01-02T03:10:00Z";
 /// The output of a program that has read a znode.
 const OUTPUT: &str = "bad value hunter2";
 
-/// What a cluster stores, and what its observer has seen of git.
+/// The stored state of a cluster, and the last result from git.
 struct Situation {
     version: Value,
     state: Value,
@@ -254,11 +254,15 @@ fn text(known: &StatusInputs, rows: Rows) -> String {
 
 #[test]
 fn each_situation_has_its_rows_and_its_exit_code() {
-    let screen = |(name, known): (&str, StatusInputs)| {
+    let mut screens = Vec::new();
+    for (name, known) in situations() {
         let exit = ClusterStatus::of(&known).exit() as u8;
-        format!("# {name}: exit code {exit}\n{}", text(&known, Rows::Notable))
-    };
-    insta::assert_snapshot!(Vec::from_iter(situations().map(screen)).join("\n"));
+        screens.push(format!(
+            "# {name}: exit code {exit}\n{}",
+            text(&known, Rows::Notable)
+        ));
+    }
+    insta::assert_snapshot!(screens.join("\n"));
 }
 
 #[test]

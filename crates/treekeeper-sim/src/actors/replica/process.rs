@@ -222,9 +222,8 @@ impl daemon::Process for Process {
                 .insert(self.0.cluster, status.clone());
         }
         let is_unknown = known.outage.is_some();
-        self.0
-            .status
-            .set(Some(status).filter(|_| !known.daemon.is_standby && !is_unknown));
+        let is_current = !known.daemon.is_standby && !is_unknown;
+        self.0.status.set(is_current.then_some(status));
     }
 
     async fn announce(&self, notice: Notice) {

@@ -18,7 +18,7 @@ use super::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChe
 use crate::gate::Blocker;
 use crate::operation::{Backup, LockHeld, Stale};
 
-/// Who gives the verdict on a deployment.
+/// The process that gives the verdict on a deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Watcher {
     /// The command that has synced, because no daemon runs.
@@ -164,7 +164,7 @@ pub struct Receipt {
     pub generation: Option<u64>,
     /// Whether health verdicts apply to the cluster.
     pub has_verdicts: bool,
-    /// Who has to give the verdict on a command's commit, if it still needs one.
+    /// The process that gives the verdict, if a command's commit still needs one.
     pub watcher: Option<Watcher>,
     /// The highest generation that this machine had seen when the operation began.
     pub known_generation: u64,

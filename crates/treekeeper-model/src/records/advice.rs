@@ -50,8 +50,13 @@ impl AdvisedReindexes {
         for older in &mut self.changes {
             if older.is_of(&reload.configset, collection) {
                 let is_changed = |field: &String, _: &mut String| unlisted.remove(field).is_some();
+                let formats = Formats::from_iter(older.formats.extract_if(.., is_changed));
+                // The fields that stay may have fewer old documents.
+                if !formats.is_empty() {
+                    older.checkpoint = None;
+                }
                 opened.push(Reindex {
-                    formats: Formats::from_iter(older.formats.extract_if(.., is_changed)),
+                    formats,
                     batches: older.batches[older.batches.len().saturating_sub(BATCHES_MAX)..].to_vec(),
                     ..new.clone()
                 });

@@ -60,6 +60,8 @@ pub struct Reindex {
     /// Oldest first.
     #[public]
     pub batches: Vec<Batch>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkpoint: Option<Checkpoint>,
     /// When the last breaking change was written.
     #[serde(default)]
     pub broken_at: Option<Timestamp>,
@@ -98,6 +100,21 @@ pub struct Batch {
     /// For each shard, a time in milliseconds by its clock: the segments until then hold no later document.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub segments_until: Marks,
+}
+
+/// The documents of a collection at rest, all of which were old except for a known number.
+///
+/// An in-place update raises the version of an old document, and a merge moves it into a new segment. A checkpoint
+/// after one of these keeps the other from hiding the document.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
+pub struct Checkpoint {
+    #[public]
+    pub marks: Marks,
+    /// The time of each shard's newest segment, in milliseconds by its clock.
+    #[public]
+    pub segments_until: Marks,
+    /// The documents that were not old.
+    pub current: u64,
 }
 
 /// The progress of a reindex.
@@ -183,6 +200,7 @@ impl Reindex {
             commit: change.commit.clone(),
             formats: change.formats.clone(),
             batches: Vec::new(),
+            checkpoint: None,
             broken_at,
             bounds: Marks::new(),
             is_marked_late: false,

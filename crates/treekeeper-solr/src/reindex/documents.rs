@@ -90,7 +90,8 @@ impl<'a, N: Nodes> Documents<'a, N> {
         Err(Uncounted::Refused(why))
     }
 
-    async fn marks(&self) -> Result<Marks, Uncounted> {
+    /// Returns the highest version of each shard.
+    pub async fn marks(&self) -> Result<Marks, Uncounted> {
         let mut marks = Marks::new();
         for shard in self.shards()? {
             let found = self.query(shard, ALL, true).await?;

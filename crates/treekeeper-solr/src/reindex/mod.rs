@@ -1,26 +1,26 @@
 //! The check of the owed reindexes: counts the old documents, and reloads a collection once they are gone.
 
+mod count;
 mod documents;
 mod segments;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::{Reload, StepResult};
-use treekeeper_model::reindex::{Batch, DocumentCount, Formats, Marks, Reindex};
+use treekeeper_model::reindex::{Batch, DocumentCount, Formats, Reindex};
 use treekeeper_model::skipped::ReplicaChanges;
 
+use self::count::count;
 use self::documents::{Documents, Uncounted};
 use super::api::{Configsets, Nodes};
 use super::cloud::{Collection, SolrCloud};
 use super::reload::reload;
-use super::schema::{Index, IndexQuery, LiveSchema, outdated, read_indexes};
+use super::schema::{Index, IndexQuery, LiveSchema, read_indexes};
 
 /// How long a collection that is filling again may keep its size before it counts as full.
 const REFILL_PAUSE_MAX: SignedDuration = SignedDuration::from_mins(10);
 
 /// The time after a write in which nobody is expected to have reloaded and reindexed.
 const TIMELY_MARK_MAX: SignedDuration = SignedDuration::from_mins(1);
-
-const NOT_INDEXED_AGAIN: &str = "they were only updated in place, or their replacements await a hard commit";
 
 /// A reindex to check.
 pub struct DueReindex {
@@ -117,6 +117,13 @@ fn unreadable_schema() -> Uncounted {
     Uncounted::Refused("the schema cannot be read".to_owned())
 }
 
+/// Whether a read waits for the segments that Solr omits during indexing.
+#[derive(PartialEq)]
+enum Patience {
+    Glance,
+    Complete,
+}
+
 /// The check of one collection.
 struct Check<'a, N, C> {
     solr: &'a N,
@@ -167,7 +174,8 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
             return Ok(true);
         }
 
-        let (schema, index) = self.read(reindex, false).await?;
+        let schema = self.schema(reindex).await?;
+        let index = self.index(Patience::Complete).await;
         reindex
             .formats
             .retain(|field, _| schema.may_have_values(&index, field));
@@ -185,11 +193,17 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
             return Ok(false);
         }
 
-        let (schema, index) = self.read(reindex, recounted.is_some()).await?;
+        let schema = self.schema(reindex).await?;
         let formats = schema.formats(&reindex.formats).ok_or_else(unreadable_schema)?;
-        let old = match recounted {
-            Some(old) => Ok(old),
-            None => self.mark_and_count(reindex, &schema, &formats, &index).await,
+        let (old, index) = match recounted {
+            Some((old, index)) => (Ok(old), index),
+            None => {
+                let index = self.index(Patience::Complete).await;
+                (
+                    self.mark_and_count(reindex, &schema, &formats, &index).await,
+                    index,
+                )
+            }
         };
         if let Err(Uncounted::Silent(why)) = old {
             return Err(Uncounted::Silent(why));
@@ -216,8 +230,8 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         }
     }
 
-    /// Counts again with the stored marks, and returns the number of old documents if that shows any.
-    async fn recount(&self, reindex: &mut Reindex) -> Result<Option<u64>, Uncounted> {
+    /// Counts again with the stored marks, and returns the number of old documents and the segments if that shows any.
+    async fn recount(&self, reindex: &mut Reindex) -> Result<Option<(u64, Index)>, Uncounted> {
         if reindex.configset.name() != self.collection.configset {
             let configs = SolrCloud::root_of(&reindex.configset).join("configs");
             let moved = format!("{}/{}", configs.as_str(), self.collection.configset);
@@ -232,25 +246,28 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         let Some(documents) = self.documents(reindex) else {
             return Ok(None);
         };
-        match count(&documents, reindex).await {
+        let index = self.index(Patience::Glance).await;
+        match count(&documents, &index, reindex).await {
             Ok(0) | Err(Uncounted::Refused(_)) => Ok(None),
-            old => old.map(Some),
+            old => Ok(Some((old?, index))),
         }
     }
 
-    /// Reads the schema and the segments. A glance does not wait for segments that Solr omits during indexing.
-    async fn read(&self, reindex: &Reindex, is_glance: bool) -> Result<(LiveSchema, Index), Uncounted> {
+    async fn schema(&self, reindex: &Reindex) -> Result<LiveSchema, Uncounted> {
         let files = self.configsets.files(&reindex.configset).await;
-        let schema = LiveSchema::of(files.ok_or_else(unreadable_schema)?, &self.collection.own_files);
+        Ok(LiveSchema::of(
+            files.ok_or_else(unreadable_schema)?,
+            &self.collection.own_files,
+        ))
+    }
+
+    async fn index(&self, patience: Patience) -> Index {
         let query = IndexQuery {
             collections: [self.collection.name.clone()].into(),
-            is_advisory: is_glance,
+            is_advisory: patience == Patience::Glance,
             ..IndexQuery::default()
         };
-        Ok((
-            schema,
-            read_indexes(self.solr, &query).await.take(&self.collection.name),
-        ))
+        read_indexes(self.solr, &query).await.take(&self.collection.name)
     }
 
     /// Ends the batch of the earlier formats if the schema has changed, and counts the old documents. `index` must
@@ -278,21 +295,11 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
                 segments_until: segments::newest(index, &bounds),
             });
             reindex.count = None;
+            reindex.checkpoint = None;
         }
         reindex.reloads = 0;
         reindex.handler = Some(documents.handler.clone());
-        let old = count(&documents, reindex).await?;
-        if old > 0 {
-            return Ok(old);
-        }
-
-        let total = reindex.count.map_or(0, |count| count.total);
-        let old = segments::old_documents(index, reindex).min(total);
-        if old > 0 {
-            reindex.count = Some(DocumentCount { old, total });
-            reindex.obstacle = Some(NOT_INDEXED_AGAIN.to_owned());
-        }
-        Ok(old)
+        count(&documents, index, reindex).await
     }
 
     fn documents(&self, reindex: &Reindex) -> Option<Documents<'_, N>> {
@@ -332,25 +339,4 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
         reindex.obstacle = Some(why.to_owned());
         false
     }
-}
-
-/// Counts the documents into the record, and returns the number of old ones.
-async fn count(documents: &Documents<'_, impl Nodes>, reindex: &mut Reindex) -> Result<u64, Uncounted> {
-    let mut old = 0;
-    let mut after = Marks::new();
-    for Batch { formats, marks, .. } in &reindex.batches {
-        if outdated(formats, &reindex.formats).next().is_some() {
-            old += documents.between(&after, marks).await?;
-        }
-        // A shard that was emptied has a lower mark than before.
-        for (shard, mark) in marks {
-            let highest = after.entry(shard.clone()).or_default();
-            *highest = (*highest).max(*mark);
-        }
-    }
-
-    let total = documents.total().await?.max(old);
-    reindex.count = Some(DocumentCount { old, total });
-    reindex.documents_max = reindex.documents_max.max(total);
-    Ok(old)
 }

@@ -48,6 +48,25 @@ pub(super) fn old_documents(index: &Index, reindex: &Reindex) -> u64 {
     old
 }
 
+/// Counts the live documents of the segments that each shard has created until a time.
+pub(super) fn live_documents(index: &Index, until: &Marks) -> u64 {
+    let mut live = 0;
+    for (shard, until) in until {
+        let segments = index.segments.get(shard).into_iter().flatten();
+        let earlier = segments.filter(|segment| segment.created <= *until);
+        live += earlier.map(|segment| segment.live_documents).sum::<u64>();
+    }
+    live
+}
+
+/// Returns whether the segments and the queries, whose highest versions are `marks`, show the same documents.
+pub(super) fn are_at_rest(index: &Index, marks: &Marks) -> bool {
+    let is_committed = |(shard, mark): (&String, &u64)| {
+        mark >> COUNTER_BITS <= index.committed_at.get(shard).copied().unwrap_or(0)
+    };
+    index.gap.is_none() && marks.iter().all(is_committed)
+}
+
 /// Returns whether the segments alone can show that no document is old.
 pub(super) fn show_every_change(Reindex { batches, formats, .. }: &Reindex) -> bool {
     let mut earlier = batches.iter().map(|batch| &batch.formats);

@@ -54,6 +54,8 @@ pub(crate) struct Index {
     pub has_segments: bool,
     /// The segments of each shard, as far as Solr has dated them.
     pub segments: BTreeMap<String, Vec<Segment>>,
+    /// The time of the hard commit that has listed each shard's segments, in milliseconds by the node's clock.
+    pub committed_at: BTreeMap<String, u64>,
     /// Why the collection may have more segments; safe to print.
     pub gap: Option<String>,
     /// The shards of which one response has listed every segment.
@@ -199,6 +201,10 @@ impl Index {
                 .flat_map(|all| all.values());
             self.segments
                 .insert(name.clone(), listed.filter_map(Segment::of).collect());
+            let committed_at = infos["info"]["userData"]["commitTimeMSec"].as_str();
+            if let Some(time) = committed_at.and_then(|time| time.parse().ok()) {
+                self.committed_at.insert(name.clone(), time);
+            }
             match self.add_segments(infos) {
                 Ok(()) => drop(self.complete_shards.insert(name.clone())),
                 Err(why) => self.gap = Some(format!("Solr omitted segments of {}{why}", printable(name))),

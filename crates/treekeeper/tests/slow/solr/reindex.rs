@@ -238,7 +238,9 @@ fn analyzer_change_is_listed_until_its_last_document(version: &'static str) {
         in_place,
     );
     assert_eq!(advised(&shop), r#"["*_t"] 2/2"#);
-    update(r#"[{"id":"1","name_t":"sofa"},{"id":"2","name_t":"rug"}]"#);
+    update(r#"[{"id":"1","name_t":"sofa"}]"#);
+    assert_eq!(advised(&shop), r#"["*_t"] 1/2"#);
+    update(r#"[{"id":"2","name_t":"rug"}]"#);
     assert_eq!(advised(&shop), "");
 
     let rule = "<copyField source='name_t' dest='_text_'/></schema>";
@@ -258,4 +260,58 @@ fn analyzer_change_is_listed_until_its_last_document_on_solr_9() {
 #[test]
 fn analyzer_change_is_listed_until_its_last_document_on_solr_10() {
     analyzer_change_is_listed_until_its_last_document(SOLR_10);
+}
+
+fn merges_and_in_place_updates_end_no_reindex(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    solr.open_shop(1);
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    let stock = "<field name='stock' type='pint' indexed='false' stored='false'/></schema>";
+    shop.edit("managed-schema.xml", |text| text.replace("</schema>", stock));
+    shop.commit_and_sync().expect(0);
+
+    let send = |ids| index(&solr, "products", ids, true).unwrap();
+    let merge = || solr.ask("products/update?optimize=true", "");
+    let update_in_place = |ids: RangeInclusive<u32>| {
+        let updates = Value::from_iter(ids.map(|id| json!({"id": id.to_string(), "stock": {"set": 5}})));
+        let path = "products/update?commit=true&update.partial.requireInPlace=true";
+        solr.ask(path, &updates.to_string())
+    };
+    let counted = || {
+        shop.treekeeper.run(&["sync"]).expect(0);
+        let line = owed(&shop);
+        line.split("they were").next().unwrap().to_owned()
+    };
+    empty(&solr, "products");
+    let documents = (1..=20).map(|id| json!({"id": id.to_string(), "price_i": "7", "stock": 1}));
+    solr.ask(
+        "products/update?commit=true",
+        &Value::from_iter(documents).to_string(),
+    );
+    retype(&shop, "pfloat");
+
+    // The merge leaves only the versions as evidence, and the update only the segment.
+    send(1..=5);
+    merge();
+    assert_eq!(counted(), "products 15/20");
+    update_in_place(6..=20);
+    assert_eq!(counted(), "products 15/20");
+
+    send(6..=10);
+    merge();
+    assert_eq!(counted(), "products 10/20");
+    send(11..=20);
+    merge();
+    assert_eq!(counted(), "");
+}
+
+#[test]
+fn merges_and_in_place_updates_end_no_reindex_on_solr_9() {
+    merges_and_in_place_updates_end_no_reindex(SOLR_9);
+}
+
+#[test]
+fn merges_and_in_place_updates_end_no_reindex_on_solr_10() {
+    merges_and_in_place_updates_end_no_reindex(SOLR_10);
 }

@@ -200,9 +200,10 @@ fn shown(root: &str) -> String {
     super::spelling::escaped(ZnodePath::root().join(root).as_str())
 }
 
-/// Rounds up, because 30.4% exceeds a limit of 30%.
+/// Rounds up, because 30.4% exceeds a limit of 30%. Only a total loss is 100%.
 fn percent(lost: usize, all: usize) -> usize {
-    (lost * 100).div_ceil(all.max(1))
+    let rounded = (lost * 100).div_ceil(all.max(1));
+    if lost < all { rounded.min(99) } else { rounded }
 }
 
 impl OverBudget {

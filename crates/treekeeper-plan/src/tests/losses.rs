@@ -53,6 +53,8 @@ fn delete_percentage_limit_applies_per_top_level_znode() {
     assert_eq!(refusal(&trimmed(&[("/a", 0, 20), ("/b", 70, 100)]), None), "");
     // A large tree beside it does not make 21 of 41 few.
     insta::assert_snapshot!(refusal(&trimmed(&[("/a", 19, 40), ("/b", 900, 900)]), None), @"the plan deletes 52% of /a (21 of 41 znodes); the limit is 30% (--allow-delete 21)");
+    // Only a total loss is 100%.
+    insta::assert_snapshot!(refusal(&trimmed(&[("/a", 5, 1500)]), None), @"the plan deletes 99% of /a (1495 of 1501 znodes); the limit is 30% (--allow-delete 1495)");
 }
 
 #[test]

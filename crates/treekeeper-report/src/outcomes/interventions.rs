@@ -201,8 +201,8 @@ fn resumed(version: &ClusterVersion, is_incomplete: bool, has_hosts: bool) -> St
         ClusterVersion::Paused => {
             "Resumed: the cluster is paused again, as it was before the stop.".to_owned()
         }
-        version if has_hosts => format!("Resumed: hosts should run {version}."),
-        version => format!("Resumed at {version}."),
+        version if has_hosts => format!("Resumed: hosts should run {}.", version.short()),
+        version => format!("Resumed at {}.", version.short()),
     }
 }
 

@@ -34,7 +34,7 @@ fn resume_lifts_a_stop() {
     deployed  <first short> "Edit" by MACHINE, 0s ago
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first short>.");
     assert_eq!(version(&fixture), before);
     assert_eq!(stop_note(&fixture), json!(null));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
@@ -62,7 +62,7 @@ fn second_stop_preserves_the_version_to_resume() {
         "and flood",
         "a stop without a reason takes none away"
     );
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first short>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -84,7 +84,7 @@ fn resume_after_an_agent_stop_restores_the_deployed_commit() {
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first short>.");
     assert_eq!(
         fixture.session().json("/hosts"),
         json!({"version": before, "why": "disk"})
@@ -133,7 +133,7 @@ fn resume_expands_an_abbreviated_commit_id() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let deployed = version(&fixture);
     fixture.said(&["stop"]);
-    assert_snapshot!(fixture.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed at <first short>.");
     assert_eq!(version(&fixture), deployed);
 }
 
@@ -237,7 +237,7 @@ fn a_pause_ends_with_resume() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture.said(&["pause"]);
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first short>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -270,7 +270,7 @@ fn resume_on_a_running_cluster_changes_nothing() {
     error[TK1117]: the hosts are neither stopped nor paused: the cluster version is by-hand
     hint: to set another cluster version, pass it as an argument; to resume automatic syncs or self-healing, use `resume --sync` or `resume --heal`
     ");
-    assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed at <first short>.");
 }
 
 #[test]

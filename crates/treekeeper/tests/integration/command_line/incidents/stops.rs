@@ -45,7 +45,7 @@ fn external_stop_does_not_inherit_an_earlier_reason() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
     hint: once the cause is resolved, lift the stop: `treekeeper resume`
     ");
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first short>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -125,7 +125,7 @@ fn stop_report_includes_host_errors() {
     assert_snapshot!(fixture.said(&["resume"]), @r"
     warning: this command redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
     hint: if the commit is the cause, `treekeeper status` shows how to roll it back
-    Resumed: hosts should run <first>.
+    Resumed: hosts should run <first short>.
     13 of 13 hosts must still deploy the cluster version before another commit can be synced:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
       host web-2 at fine
@@ -149,13 +149,13 @@ fn resume_reports_pending_host_deploys_and_pins() {
     fixture.session().create("/hosts/web-1", at(&id).as_bytes());
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
-    Resumed: hosts should run <first>.
+    Resumed: hosts should run <first short>.
     The host is already at the cluster version.
     ");
     fixture.session().create("/hosts/web-2", at(&id).as_bytes());
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
-    Resumed: hosts should run <first>.
+    Resumed: hosts should run <first short>.
     Both hosts are already at the cluster version.
     ");
     fixture.session().set("/hosts/web-2", at("old").as_bytes());
@@ -166,7 +166,7 @@ fn resume_reports_pending_host_deploys_and_pins() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["resume"]), @"
-    Resumed: hosts should run <first>.
+    Resumed: hosts should run <first short>.
     1 of 2 hosts must still deploy the cluster version before another commit can be synced:
       host web-2 at old
     The cluster is pinned at <first short> by jim@web-1 since TIME: syncs of other commits are blocked until `treekeeper unpin`.

@@ -13,8 +13,7 @@ use treekeeper_sync::gate::{ChangeOrigin, UndoneChange, changed_znodes, entries_
 
 use super::reverts::{self, Edit};
 
-/// The most commits whose znodes are stored, and the most znodes for each. Both keep the ledger small.
-const CHANGES_MAX: usize = 20;
+/// The most znodes that are stored for a commit, which keeps the ledger small.
 const ZNODES_MAX: usize = 10;
 /// The most commits that get a line of their own.
 const LINES_MAX: usize = 10;
@@ -65,6 +64,9 @@ struct Contribution<'a> {
 struct TracedValues(BTreeMap<ZnodePath, Vec<Option<SharedBytes>>>);
 
 impl FailedChange {
+    /// The most commits whose znodes are known; they are the newest ones.
+    pub const CHANGES_MAX: usize = 30;
+
     /// Returns a change of which only the range is known.
     pub fn unknown(since: &Revision, failed: &Revision) -> FailedChange {
         FailedChange {
@@ -126,10 +128,9 @@ impl FailedChange {
         }
         let mut changes = Vec::new();
         let mut unexplained = difference.clone();
-        let blamed = contributions
-            .iter()
-            .filter(|it| !it.znodes.is_empty() || it.changes_rules);
-        for Contribution { commit, znodes, .. } in blamed.take(CHANGES_MAX) {
+        contributions.retain(|it| !it.znodes.is_empty() || it.changes_rules);
+        let older = contributions.len().saturating_sub(FailedChange::CHANGES_MAX);
+        for Contribution { commit, znodes, .. } in &contributions[older..] {
             unexplained.retain(|path| !znodes.contains(path));
             changes.push(CommitChange::new(Some(commit), znodes));
         }

@@ -17,7 +17,7 @@ use crate::inspect::places::SourceLines;
 const RANGES_MAX: usize = 20;
 /// The most commits of a deployment in the history's list, and in the deployment's own report.
 const IN_LIST_MAX: usize = 5;
-const IN_REPORT_MAX: usize = 30;
+const IN_REPORT_MAX: usize = treekeeper_promotion::FailedChange::CHANGES_MAX;
 
 impl ClusterService {
     pub(super) async fn history(&self, session: &Session) -> Result<Answer, Problem> {

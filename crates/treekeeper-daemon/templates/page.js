@@ -53,10 +53,21 @@
     if (address === requested) command.textContent = page.getElementById("command")?.textContent;
   }
 
+  // A link to more of a form's plan leads to the same form, which then has what was typed.
+  function keepReason({ target }) {
+    const link = target.closest(".root a, .more a");
+    const reason = document.getElementById("reason");
+    if (!link || !reason || link.pathname !== location.pathname) return;
+    const parameters = new URLSearchParams(link.search);
+    parameters.set("reason", reason.value);
+    link.search = parameters;
+  }
+
   // This waits for live.js, which must first see the page as the server has sent it.
   document.addEventListener("DOMContentLoaded", decorate);
   document.addEventListener("renewed", decorate);
   document.addEventListener("change", updateCommand);
+  document.addEventListener("click", keepReason);
   // After Back, the browser restores the fields of a form without an event, and only after this one.
   addEventListener("pageshow", () => setTimeout(() => {
     const isEdited = (field) => (field.options ? !field.selectedOptions[0].defaultSelected : field.value !== field.defaultValue);

@@ -35,7 +35,7 @@ pub(super) struct Card {
 
 /// Clusters with the same state, commit, cause and step.
 pub(super) struct Row {
-    names: Vec<String>,
+    pub(super) names: Vec<String>,
     pub(super) state: State,
     pub(super) tone: &'static str,
     /// Their commit, unless that is the card's.

@@ -3,17 +3,23 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use treekeeper_app::inspect::browse::ValueExcerpt;
 use treekeeper_app::inspect::places::SourceLines;
+use treekeeper_app::service::{Answer, Query};
 use treekeeper_model::{Phrase, ZnodePath, printable};
 use treekeeper_plan::Origin;
 use treekeeper_plan::display::Colour;
 use treekeeper_report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 
+use super::reads::read_optional;
 use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
+use crate::server::RequestContext;
 use crate::server::form::address;
 
 /// The maximum number of changes that are expanded by default.
 const OPEN_MAX: usize = 40;
+/// The word for a live znode that git does not define.
+const EXTRA: &str = "extra";
 
 /// The changes of a plan that are on one page.
 #[derive(Default)]
@@ -53,6 +59,8 @@ pub(super) struct ChangeView {
     /// The cause of the difference, if it is known.
     pub(super) origin: &'static str,
     pub(super) lines: Vec<Line>,
+    /// The live data of an extra znode, if it was read.
+    pub(super) value: Option<ValueExcerpt>,
     /// The link to all lines, if some are left out.
     pub(super) all_lines: Option<String>,
 }
@@ -175,6 +183,22 @@ impl Changes {
         }
         self
     }
+
+    /// Adds the live data of the znodes that git does not define, unless reading it fails or takes long.
+    pub(super) async fn read_extra_values(&mut self, context: &RequestContext) {
+        let changes = self.roots.iter_mut().flat_map(|root| &mut root.changes);
+        let extra = Vec::from_iter(changes.filter(|change| change.word == EXTRA));
+        if extra.is_empty() {
+            return;
+        }
+
+        let paths = extra.iter().map(|change| change.znode.clone()).collect();
+        if let Some(Answer::Values(values)) = read_optional(context, Query::Values(paths)).await.as_deref() {
+            for (change, value) in extra.into_iter().zip(values) {
+                change.value = Some(value.clone());
+            }
+        }
+    }
 }
 
 /// Returns the color and the word of a change. Drift is named by its state, and not by the write that would revert it.
@@ -182,7 +206,7 @@ fn label(action: &str, plan: &MaskedPlan) -> (&'static str, &'static str) {
     match (action, plan.kind()) {
         ("create", PlanKind::Drift) => (WAIT, "missing"),
         ("change", PlanKind::Drift) => (WAIT, "changed"),
-        (_, PlanKind::Drift) => (WAIT, "extra"),
+        (_, PlanKind::Drift) => (WAIT, EXTRA),
         ("create", _) => (GOOD, "create"),
         ("change", _) => (WAIT, "change"),
         _ => (BAD, "delete"),
@@ -261,6 +285,7 @@ impl ChangeView {
                 Some(Origin::Both) => "this commit and drift",
             },
             lines: lines.map(|(colour, text)| Line::new(colour, text)).collect(),
+            value: None,
             all_lines: is_partial.then(|| part.in_full(change.path)),
             znode: change.path.clone(),
         }

@@ -273,12 +273,12 @@ pub(crate) type Tag = (&'static str, &'static str, &'static str);
 fn tags(status: &ClusterStatus) -> [Tag; 2] {
     let sync = status.sync();
     let health = status.health();
-    let of_sync = match sync.status {
+    let (sync_word, of_sync) = match sync.status {
         // The branch may have moved.
-        SyncState::Synced if status.fetch_failure().is_some() => WAIT,
-        SyncState::Synced => GOOD,
-        SyncState::OutOfSync => WAIT,
-        SyncState::Unknown => PLAIN,
+        SyncState::Synced if status.fetch_failure().is_some() => ("git is down", WAIT),
+        SyncState::Synced => (sync.status.into_str(), GOOD),
+        SyncState::OutOfSync => (sync.status.into_str(), WAIT),
+        SyncState::Unknown => (sync.status.into_str(), PLAIN),
     };
     let of_health = match health.status {
         HealthState::Healthy => GOOD,
@@ -293,7 +293,7 @@ fn tags(status: &ClusterStatus) -> [Tag; 2] {
         HealthState::Unknown => PLAIN,
     };
     [
-        ("sync", sync.status.into_str(), of_sync),
+        ("sync", sync_word, of_sync),
         ("health", health.status.into_str(), of_health),
     ]
 }

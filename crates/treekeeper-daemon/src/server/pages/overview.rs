@@ -266,7 +266,7 @@ fn converged(report: &ClusterStatus) -> usize {
 /// Returns the forms that hold back the daemon's own work, if it may have any.
 fn forms(report: &ClusterStatus) -> impl Iterator<Item = Form> {
     let is_held = report.is_held() || report.has(Kind::Applying);
-    let may_pause = !is_held && report.failed_tree().is_none();
+    let may_pause = !is_held && report.failed_tree().is_none() && !report.has(Kind::Unreachable);
     // A standby cannot see whether the leader is working on a pending commit.
     let may_be_running = report.known.daemon.busy.is_some()
         || report.has(Kind::Applying)

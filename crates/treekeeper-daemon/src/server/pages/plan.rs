@@ -186,6 +186,7 @@ async fn page(
     let mut outline = Outline::of(plan, places, part);
     if is_drift {
         outline.changes = Changes::of(&plan.as_drift(), part).written(places);
+        outline.changes.read_extra_values(context).await;
     }
     let button = if is_drift {
         None

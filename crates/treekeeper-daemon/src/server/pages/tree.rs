@@ -354,6 +354,7 @@ fn defined(found: &DefinedReport) -> Files {
     let place = |place: &treekeeper_report::blame::PlaceReport| format!("{}:{}", place.file, place.line);
     // `besides` has the properties without a line in git: the znode's type, and those that are only live.
     let rows = found.properties.iter().chain(&found.besides);
+    let are_all_same = rows.clone().all(|property| property.live.0 == LiveWord::Same);
     let rows = rows.map(|property| {
         let (live, text) = &property.live;
         Pair {
@@ -388,6 +389,10 @@ fn defined(found: &DefinedReport) -> Files {
             LiveWord::Differs if !text.is_empty() && text.iter().all(|row| row.is_same) => {
                 "The live znode differs from the deployed commit. The difference is in a masked secret, in \
                  whitespace, or after the first 5,000 lines."
+                    .to_owned()
+            }
+            LiveWord::Differs if are_all_same => {
+                "The live znode has the values of the deployed commit, but in another format or order."
                     .to_owned()
             }
             LiveWord::NotCompared => "The file is encrypted and was not compared.".to_owned(),

@@ -130,7 +130,7 @@ impl Week {
         self.see("unreachable");
         self.open_form("Stop prod");
         self.submit("the shop is down");
-        self.see("prod-3: stop (the shop is down): cannot reach ZooKeeper");
+        self.see("prod-3: cannot reach ZooKeeper");
         self.see("Done in 2 of 3 clusters; the stop is stored for prod-3");
         self.look("stop");
         assert!(self.fixture.version_of("prod-1").is_null() && self.fixture.version_of("prod-2").is_null());

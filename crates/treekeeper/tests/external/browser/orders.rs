@@ -22,7 +22,7 @@ fn admin_can_run_actions_from_the_dashboard() {
 
     browser.press("Stop");
     browser.fill("#reason", "fire");
-    send(&browser, "stop (fire)");
+    send(&browser, "ALL STOP: syncs");
     assert!(site.session.text("/hosts").contains("null"));
     // The page changes by itself: nothing is loaded again.
     wait("the way back", || browser.has("a[href='/orders/resume']"));
@@ -50,7 +50,7 @@ fn admin_can_run_actions_from_the_dashboard() {
     browser.press("Sync now");
     wait("the confirmation", || browser.has("section.order"));
     assert_eq!(browser.texts("main .commit b"), [subject.trim()]);
-    send(&browser, &format!("sync of {second:.12}: Synced to"));
+    send(&browser, &format!("Synced to {second:.12}"));
     wait("the sync", || site.session.text("/hosts").contains(&second));
     assert!(site.session.text("/shop").contains('7'));
 
@@ -84,7 +84,7 @@ fn admin_can_run_actions_from_the_dashboard() {
 
     browser.open(&site.url("/orders/abort"));
     browser.fill("#reason", "for nothing");
-    send(&browser, "abort (for nothing)");
+    send(&browser, "Nothing to abort");
     browser.press("End the pause");
     send(&browser, "no longer paused");
     wait("the newest commit", || {
@@ -177,7 +177,7 @@ fn znode_that_keeps_changing_blocks_no_form() {
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "admin");
     browser.open(&site.url("/orders/sync"));
-    send(&browser, "sync of");
+    send(&browser, "Synced to");
     wait("the sync", || site.session.exists("/shop"));
 
     // The end of a hold writes no znode.
@@ -209,6 +209,38 @@ fn znode_that_keeps_changing_blocks_no_form() {
     beat(&site, 5);
     send(&browser, "another commit has replaced the one that you reviewed");
     beat(&site, 6);
-    send(&browser, &format!("sync of {last:.12}: Synced to"));
+    send(&browser, &format!("Synced to {last:.12}"));
     assert_eq!(site.session.json("/shop")["beat"], 6);
+}
+
+#[test]
+fn part_of_a_large_plan_has_no_button_and_keeps_the_reason() {
+    let mut site = Site::new(&[]);
+    let browser = Browser::start(Setup {
+        width: 360,
+        ..Setup::default()
+    });
+    site.log_in(&browser, "admin");
+    site.treekeeper
+        .run(&["pause", "--sync", "--until", "1h"])
+        .expect(0);
+    let children = String::from_iter((0..300).map(|number| format!("  /n{number}\n")));
+    site.repository
+        .commit(&[("many.zk", &format!("/many\n{children}"))]);
+
+    browser.open(&site.url("/orders/sync"));
+    let height = browser.run("return document.querySelector('header .stop').offsetHeight");
+    assert!(height.as_u64().unwrap() >= 44, "{height}");
+
+    browser.fill("#reason", "more & more");
+    browser.click("details.root summary");
+    browser.press("Show 301 changes");
+    wait("the part", || browser.text().contains("a part of the changes"));
+    assert!(!browser.has("main form button"));
+    browser.press("Return to the form");
+    wait("the form", || browser.has("#reason"));
+    assert_eq!(
+        browser.run("return document.getElementById('reason').value"),
+        "more & more"
+    );
 }

@@ -92,7 +92,7 @@ fn every_page_works_without_scripts() {
     browser.press("Stop");
     browser.fill("#reason", "fire");
     browser.press("Stop everything");
-    wait("the answer", || browser.text().contains("stop (fire)"));
+    wait("the answer", || browser.text().contains("ALL STOP: syncs"));
     assert!(site.session.text("/hosts").contains("null"));
 }
 
@@ -124,7 +124,7 @@ fn dashboard_is_usable_with_only_a_keyboard() {
         browser.run("return document.activeElement.id") == "reason"
     });
     browser.keys(&['f', 'i', 'r', 'e', ENTER]);
-    wait("the answer", || browser.text().contains("stop (fire)"));
+    wait("the answer", || browser.text().contains("ALL STOP: syncs"));
 }
 
 /// What a page says is what the commands print at the same moment.

@@ -12,7 +12,7 @@ use treekeeper_promotion::{CommitRequest, Facts};
 use treekeeper_sync::action::{Action, ActionRequest, Role};
 
 use crate::server::RequestContext;
-use crate::server::form::{field, fields};
+use crate::server::form::{INPUTS, address, field, fields};
 use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
 use crate::supervisor::Cluster;
@@ -149,6 +149,23 @@ impl Draft {
             "" => self.field("commit"),
             target => target,
         }
+    }
+
+    /// Returns whether a heal was submitted with another path than that of its preview.
+    pub(super) fn is_path_edited(&self) -> bool {
+        self.form == Form::Heal
+            && !self.field("id").is_empty()
+            && self.field("path") != self.field("previewed")
+    }
+
+    /// Returns the form's address with its input.
+    pub(super) fn filled_address(&self) -> String {
+        address(&self.address(), &INPUTS.map(|name| (name, self.field(name))))
+    }
+
+    /// Returns whether the page lists only a part of the previewed changes.
+    pub(super) fn lists_part(&self) -> bool {
+        !self.field("root").is_empty() || !matches!(self.field("from"), "" | "0")
     }
 
     /// Returns the subject of a pause.

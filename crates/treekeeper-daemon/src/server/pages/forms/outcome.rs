@@ -160,7 +160,9 @@ fn row(context: &RequestContext, name: &str, entry: &AuditEntry) -> Row {
     } else {
         format!("{name}: ")
     };
-    let mut text = phrase!("{}{}", cluster, entry.sentence()).with_full_stop();
+    let mut text = phrase!("{}{}", cluster, entry.result)
+        .printable()
+        .with_full_stop();
     if let Some(number) = entry.backup {
         text = phrase!("{} The overwritten data is in backup {}.", text, number);
     }

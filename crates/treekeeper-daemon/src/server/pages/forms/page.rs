@@ -43,6 +43,8 @@ struct FormPage<'a> {
     error: Option<Phrase>,
     /// Why the caller cannot submit the form.
     denial: Option<Phrase>,
+    /// Whether the user has yet to name a commit to which a rollback can go.
+    asks_for_target: bool,
     /// The commit of an action that shows no plan of it.
     commit: Commit,
     /// The commits that an approval or a promotion admits, and how many more there are.
@@ -133,11 +135,16 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     let shows_named = matches!(form, Form::Reject | Form::Retry | Form::Resume);
     let commands = Vec::from_iter(previews.iter().filter_map(|it| it.command.as_ref()));
     let offers = Offers::new(context, caller, &draft.facts, &context.fleet.statuses());
+    let is_possible = !bound.is_empty() || !action.is_some_and(Action::takes_lock);
+    let has_target = !previews.is_empty() && is_possible && !is_refused;
+    let asks_for_target = *form == Form::Rollback && permitted.is_ok() && !has_target;
+    let available = permitted.and(by_stages).and(check_stop(draft, previews));
     let page = FormPage {
         draft,
         title,
         error: error.map(message),
-        denial: permitted.and(by_stages).err().map(|problem| message(&problem)),
+        denial: available.err().map(|problem| message(&problem)),
+        asks_for_target,
         commit: Commit::new(if shows_named { named } else { "" }, &known),
         pipeline: Pipeline::of(&offers, listed, &known).up_to(draft.stage_name().unwrap_or_default()),
         unlisted: admitted.len() - listed.len(),
@@ -163,7 +170,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
         consequences: consequences(previews),
         busy: busy(draft, previews),
         pruning: pruning(draft, previews),
-        is_possible: !bound.is_empty() || !action.is_some_and(Action::takes_lock),
+        is_possible,
         command: request
             .as_ref()
             .map(|request| command(draft, &frame, request, &commands))
@@ -183,13 +190,24 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     )
 }
 
+/// Checks that a resume has something to lift. One that names a commit releases the hosts that hold their version.
+fn check_stop(draft: &Draft, previews: &[Preview]) -> Result<(), Problem> {
+    let is_running = |preview: &Preview| preview.is_read() && preview.lifted.is_empty();
+    if draft.form == Form::Resume && draft.field("commit").is_empty() && previews.iter().all(is_running) {
+        return Err(Problem::refused(
+            "nothing is stopped, and no host deploys are paused",
+        ));
+    }
+    Ok(())
+}
+
 /// Returns the frame of a form, whose content is never replaced.
 fn frame(draft: &Draft, previews: &[Preview], title: &str) -> Frame {
     let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
     let mut frame = Frame::new(&draft.context, &draft.caller, part, title);
     let bindings = String::from_iter(previews.iter().map(|preview| preview.binding().1));
     frame.renewal = Renewal::Kept {
-        source: address(&draft.address(), &INPUTS.map(|name| (name, draft.field(name)))),
+        source: draft.filled_address(),
         shown: if bindings.is_empty() {
             bindings
         } else {
@@ -286,6 +304,9 @@ fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
         _ => fields.push(("commit", draft.field("commit").to_owned())),
     }
     fields.extend(["prune_roots", "only", "except"].map(|name| (name, draft.field(name).to_owned())));
+    if draft.form == Form::Heal {
+        fields.push(("previewed", draft.field("path").to_owned()));
+    }
     if draft.form == Form::Unpause {
         fields.extend([
             ("what", draft.paused().to_owned()),

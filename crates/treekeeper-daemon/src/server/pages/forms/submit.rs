@@ -88,6 +88,9 @@ async fn submit_once(draft: &Draft) -> Response {
             Err(problem) => return render(draft, &[], Some(&problem)).await,
         };
         let previews = draft.previews(&request.action).await;
+        if draft.is_path_edited() {
+            return render(draft, &previews, None).await;
+        }
         if let Err(problem) = check(draft, &request, &previews) {
             return render(draft, &previews, Some(&problem)).await;
         }

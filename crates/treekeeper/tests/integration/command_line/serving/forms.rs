@@ -235,7 +235,10 @@ fn heal_of_a_path_shows_and_reverts_only_its_drift() {
     fixture.session().set("/app", br#"{"n":7}"#);
     fixture.session().set("/app/other", br#"{"by":"hand"}"#);
 
-    let form = user.page("/orders/heal?path=/app/other");
+    let form = user.post(&user.page("/orders/heal"), "path=/app/other");
+    assert_eq!(status(&form), "200", "{form}");
+    assert!(form.contains("Nothing was done yet"), "{form}");
+    assert!(fixture.session().text("/app/other").contains("hand"));
     assert!(form.contains("0 to create, 1 to change"), "{form}");
     let outcome = user.outcome(&user.post(&form, ""));
     assert!(outcome.contains(">done<"), "{outcome}");
@@ -268,4 +271,40 @@ fn stop_does_not_hide_an_invalid_commit() {
         let page = user.page(address);
         assert!(page.contains("TK0201"), "{address}: {page}");
     }
+}
+
+#[test]
+fn resume_is_not_offered_without_a_stop() {
+    let (_fixture, _, _daemon, user) = served("");
+    let form = user.page("/orders/resume");
+    assert!(form.contains("nothing is stopped"), "{form}");
+    assert!(!form.contains("name=\"reason\""), "{form}");
+}
+
+#[test]
+fn result_names_commits_by_their_short_ids() {
+    let (_fixture, first, _daemon, user) = served("");
+    let form = user.page(&format!("/orders/rollback?target={first}"));
+    let outcome = user.outcome(&user.post(&form, ""));
+    assert!(
+        outcome.contains(&first[..12]) && !outcome.contains(&first),
+        "{outcome}"
+    );
+}
+
+#[test]
+fn stage_asks_again_for_a_target_that_it_refuses() {
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'prod'\napprove = true\n");
+    let commit = fixture.commit_tree("/app\n");
+    let (_daemon, user) = serve(&fixture);
+    wait("the fetch", || user.page("/api/v1/fleet").contains(&commit));
+
+    let form = user.page(&format!("/fleet/rollback?stage=prod&target={commit}"));
+    assert!(form.contains("can roll back only to"), "{form}");
+    assert!(
+        form.contains(&format!("name=\"target\" value=\"{commit}\" auto")),
+        "{form}"
+    );
+    assert!(user.page("/fleet").contains("\"/clusters/prod-1/activity\""));
 }

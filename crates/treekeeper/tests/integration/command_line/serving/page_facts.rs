@@ -328,7 +328,7 @@ fn every_page_says_that_git_is_down() {
         wait(address, || {
             user.page(address).contains("git fetch has been failing")
         });
-        assert!(!between(&user.page(address), "<header>", "</header>").contains("good\" title=\"sync"));
+        assert!(!between(&user.page(address), "<header>", "</header>").contains(">synced<"));
     }
 }
 
@@ -380,5 +380,43 @@ fn retry_keeps_the_failure_in_the_history_and_revives_no_older_one() {
     );
     for commit in [bad, good] {
         assert!(!history.contains(&format!("target={commit}")), "{history}");
+    }
+}
+
+#[test]
+fn drift_has_the_masked_data_of_an_extra_znode() {
+    let fixture = Fixture::synced(&[("app.zk", "/app\n")]);
+    let data = br#"{"color":"turquoise","password":"hunter2"}"#;
+    fixture.session().create("/app/added", data);
+    let (_daemon, user) = serve(&fixture, RARELY);
+
+    let page = user.page("/drift");
+    assert!(page.contains("turquoise") && !page.contains("hunter2"), "{page}");
+}
+
+#[test]
+fn reformatted_file_is_explained() {
+    let mount = "[[mount]]\nat = '/c'\nfrom = 'c'\nlayout = 'files'\n";
+    let fixture = Fixture::synced(&[("treekeeper.toml", mount), ("c/a.json", r#"{"a": 1, "b": 2}"#)]);
+    fixture.session().set("/c/a.json", br#"{"a":1,"b":2}"#);
+    let (_daemon, user) = serve(&fixture, RARELY);
+
+    let page = user.page("/tree?path=/c/a.json&tab=files");
+    assert!(page.contains("in another format"), "{page}");
+}
+
+#[test]
+fn every_listed_commit_of_a_long_push_has_its_znodes() {
+    let fixture = Fixture::synced(&[("app.zk", "/app\n")]);
+    let mut tree = "/app\n".to_owned();
+    for number in 1..=32 {
+        tree += &format!("  /n{number}\n");
+        fixture.commit_tree(&tree);
+    }
+    fixture.run("sync").expect(0);
+
+    let text = fixture.printed(&["history", "show", "2"]);
+    for number in 3..=32 {
+        assert!(text.contains(&format!(": /app/n{number}\n")), "{text}");
     }
 }

@@ -12,10 +12,11 @@ use treekeeper_model::ZnodePath;
 use treekeeper_model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{self as plan, BatchLimits, Change, Plan};
+use treekeeper_sync::exchange::check_changes;
 use treekeeper_sync::operation::{Denial, Right};
 
 use super::acl_calls::{found_acls, read_acls};
-use super::commit::accepts;
+use super::lock::unique_id;
 use super::{Session, ZkError};
 
 /// Up to this many ACLs cost less to read than the plan costs to send to the server.
@@ -105,9 +106,10 @@ async fn take_allowed(session: &Session, plan: &Plan, needs: &mut Needs) -> Resu
             })
         });
 
-    let checks = parts
-        .filter(|part| !part.changes.is_empty())
-        .map(async |part| Ok((accepts(session, &part).await?, part)));
+    let checks = parts.filter(|part| !part.changes.is_empty()).map(async |part| {
+        let is_accepted = check_changes(session, Arc::clone(&part), &unique_id()).await?;
+        Ok((is_accepted, part))
+    });
     let mut answers = stream::iter(checks).buffered(PARTS_IN_FLIGHT_MAX);
     while let Some((is_accepted, part)) = answers.try_next().await? {
         if is_accepted {

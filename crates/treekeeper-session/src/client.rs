@@ -1,25 +1,24 @@
 //! A session as the core's [`Client`], on which the protocols of agents and daemons run.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use treekeeper_controller::{ClusterClient, Runtime};
+use treekeeper_model::Observed;
 use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;
-use treekeeper_model::{LiveTree, Observed};
 use treekeeper_plan::Plan;
-use treekeeper_sync::exchange::{Client, Fault, Found, ZkReply, ZkRequest};
-use treekeeper_sync::operation::{Denial, Depth, OpFault, Scope};
+use treekeeper_sync::exchange::{Client, Found};
+use treekeeper_sync::operation::{Denial, Depth, OpFault};
 
 use super::answer::stat_of;
 use super::exchange::UNREADABLE_PAUSE;
-use super::{ReadMethod, Session, ZkError, contenders, denied, observe, read_cluster, read_history};
+use super::{Session, ZkError, contenders, denied, read_cluster, read_history};
 use crate::runtime::Tokio;
 
 impl Client for Session {
-    type Error = ZkError;
     type Watch = BoxFuture<'static, ()>;
 
     fn id(&self) -> i64 {
@@ -34,14 +33,6 @@ impl Client for Session {
         Session::is_over(self)
     }
 
-    fn now(&self) -> Duration {
-        Tokio.now()
-    }
-
-    fn error_of(&self, fault: Fault) -> ZkError {
-        Session::error_of(self, fault)
-    }
-
     fn is_denied(error: &ZkError) -> bool {
         matches!(error, ZkError::Denied { .. })
     }
@@ -51,15 +42,6 @@ impl Client for Session {
             error,
             ZkError::Denied { .. } | ZkError::NoNode(_) | ZkError::Client { .. } | ZkError::Other { .. }
         )
-    }
-
-    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
-        self.send_with_retries(request).await
-    }
-
-    async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
-        self.send_until(request, Instant::now() + self.request_timeout)
-            .await
     }
 
     /// Reads a znode, and returns a future that completes when it should be read again.
@@ -93,10 +75,6 @@ impl Client for Session {
                 Err(error) => return Err(error),
             }
         }
-    }
-
-    async fn observe(&self, scope: &Scope) -> Result<LiveTree, ZkError> {
-        observe(self, scope, ReadMethod::Batched).await
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, ZkError> {

@@ -1,9 +1,8 @@
-//! Reads `/hosts` and treekeeper's state, and follows links.
+//! Reads `/hosts` and treekeeper's state.
 
 use treekeeper_model::cluster::{ClusterReading, STATE_PATH, StateReading};
-use treekeeper_model::links::{KnownZnodes, LinkError};
 use treekeeper_model::{DataVersion, Observed, SecretPaths, Zxid};
-use treekeeper_sync::exchange::{FollowLinks, ReadCluster};
+use treekeeper_sync::exchange;
 use treekeeper_sync::operation::Depth;
 
 use super::{Session, ZkError};
@@ -14,29 +13,13 @@ use super::{Session, ZkError};
 /// # Errors
 /// NoAuth on one of them, a missing chroot, a lost session, the request deadline.
 pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterReading, ZkError> {
-    let (hosts, insists) = &session.hosts;
-    let mut reading = session
-        .run(&mut ReadCluster::new(depth).at(hosts.as_ref(), *insists))
-        .await?;
+    let mut reading = exchange::read_cluster(session, depth, &session.hosts).await?;
     if let Some(host_records) = &mut reading.host_records {
         for host in &*session.listed_hosts {
             host_records.add_listed(host);
         }
     }
     Ok(reading)
-}
-
-/// Runs a query about links, reading each znode that it needs.
-///
-/// `query` is called again with more znodes known until it needs no more.
-///
-/// # Errors
-/// NoAuth on a znode on the way, a lost session, the request deadline; the inner result is that of `query`.
-pub async fn read_links<T>(
-    session: &Session,
-    query: impl FnMut(&KnownZnodes) -> Result<T, LinkError>,
-) -> Result<Result<T, LinkError>, ZkError> {
-    session.run(&mut FollowLinks::new(query)).await
 }
 
 /// Returns the znodes that the state lists as holding decrypted data; all, if it is unreadable.

@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_plan::Plan;
-use treekeeper_sync::exchange::{Client as _, Pipeline, ServerCheck, ZkReply};
+use treekeeper_sync::exchange::{Client as _, Pipeline, ZkReply, check_commitment};
 use treekeeper_sync::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
 
 use super::acl_calls::set_acls;
@@ -114,20 +114,5 @@ pub async fn check_on_server(
     state: Option<&[u8]>,
     commitment: &Arc<Commitment>,
 ) -> Result<ServerCheckAnswer, ZkError> {
-    let timeout = session.request_timeout;
-    let mut check = ServerCheck::of_commitment(commitment, hosts, state, &unique_id(), timeout);
-    session.run(&mut check).await
-}
-
-/// Returns whether the server would accept the changes of `plan` alone, as one transaction.
-///
-/// # Errors
-/// See [`check_on_server`].
-pub(super) async fn accepts(session: &Session, plan: &Arc<Plan>) -> Result<bool, ZkError> {
-    let timeout = session.request_timeout;
-    let mut check = ServerCheck::of_changes(Arc::clone(plan), &unique_id(), timeout);
-    Ok(matches!(
-        session.run(&mut check).await?,
-        ServerCheckAnswer::Accepted
-    ))
+    check_commitment(session, commitment, hosts, state, &unique_id()).await
 }

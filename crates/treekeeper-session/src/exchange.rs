@@ -1,4 +1,4 @@
-//! Runs the steps of an exchange on a session: sends each request through the client and converts its reply.
+//! A session as the core's [`Transport`]: sends each request through the client and converts its reply.
 //!
 //! This module makes no decisions; the exchange chooses the next request.
 
@@ -6,18 +6,20 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
+use treekeeper_controller::Runtime;
 use treekeeper_model::acl::Acl;
-use treekeeper_model::{ZnodePath, Zxid};
+use treekeeper_model::{LiveTree, ZnodePath, Zxid};
 use treekeeper_sync::exchange::{
-    Created, Delivery, Exchange, ExchangeStep, Found, Kind, Mode, Multi, Need, NewNode, Read, Write, ZkReply,
-    ZkRequest,
+    Created, Fault, Found, Kind, Mode, Multi, NewNode, Read, Transport, Write, ZkReply, ZkRequest,
 };
+use treekeeper_sync::operation::Scope;
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::{NewAcls, wire_acl};
 use super::answer::{found, stat_of};
 use super::error::{about, op_fault};
 use super::read::observe_expecting;
+use super::runtime::Tokio;
 use super::{ReadMethod, Session, ZkError, observe};
 
 /// The polling interval for a znode that may not be read: servers do not report its changes.
@@ -29,56 +31,29 @@ const TOGETHER_MAX: usize = 8;
 /// The result of one attempt, apart from the deadline.
 type Attempt = Result<ZkReply, Error>;
 
-impl Session {
-    /// Runs an exchange to its end.
-    ///
-    /// # Errors
-    /// A lost session, the request deadline, a refusal by the server.
-    pub(super) async fn run<E: Exchange>(&self, exchange: &mut E) -> Result<E::Output, ZkError> {
-        let origin = Instant::now();
-        let mut reply = ZkReply::Nothing;
-        loop {
-            reply = match exchange.next(reply, origin.elapsed()) {
-                ExchangeStep::End(end) => return end.map_err(|fault| self.error_of(fault)),
-                ExchangeStep::Ask(request, Delivery::Repeat) => self.send_with_retries(&request).await?,
-                ExchangeStep::Ask(request, Delivery::Try) => match self.send_with_retries(&request).await {
-                    Ok(reply) => reply,
-                    Err(error) => ZkReply::Lost(error.to_string()),
-                },
-                ExchangeStep::Ask(request, Delivery::Once { deadline }) => {
-                    self.send_until(&request, origin + deadline).await?
-                }
-                ExchangeStep::Observe(scope, Need::Permitted) => {
-                    ZkReply::Tree(Box::new(observe_expecting(self, &scope, None).await?))
-                }
-                ExchangeStep::Observe(scope, need) => {
-                    match observe(self, &scope, ReadMethod::Batched).await {
-                        Ok(tree) => ZkReply::Tree(Box::new(tree)),
-                        Err(error) if need == Need::May => ZkReply::Lost(error.to_string()),
-                        Err(error) => return Err(error),
-                    }
-                }
-                ExchangeStep::Wait { at_most, watched } => {
-                    self.wait(at_most, watched.as_deref()).await?;
-                    ZkReply::Nothing
-                }
-            };
-        }
+impl Transport for Session {
+    type Error = ZkError;
+
+    fn now(&self) -> Duration {
+        Tokio.now()
     }
 
-    /// Sends a request again after each broken connection, until the request deadline.
-    pub(super) async fn send_with_retries(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
+    fn deadline(&self) -> Duration {
+        self.now() + self.request_timeout
+    }
+
+    fn error_of(&self, fault: Fault) -> ZkError {
+        Session::error_of(self, fault)
+    }
+
+    async fn send(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
         let (action, path) = request.subject();
         self.repeat(action, path, || self.attempt(request)).await
     }
 
-    /// Sends a request once; an uncertain outcome counts as lost.
-    pub(super) async fn send_until(
-        &self,
-        request: &ZkRequest,
-        deadline: Instant,
-    ) -> Result<ZkReply, ZkError> {
+    async fn send_until(&self, request: &ZkRequest, deadline: Duration) -> Result<ZkReply, ZkError> {
         let (action, path) = request.subject();
+        let deadline = Instant::now() + deadline.saturating_sub(self.now());
         match self.once(action, path, deadline, self.attempt(request)).await? {
             Ok(reply) => Ok(reply),
             Err(error) if self.client.has_ended() => {
@@ -89,6 +64,33 @@ impl Session {
         }
     }
 
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, ZkError> {
+        observe(self, scope, ReadMethod::Batched).await
+    }
+
+    async fn observe_permitted(&self, scope: &Scope) -> Result<LiveTree, ZkError> {
+        observe_expecting(self, scope, None).await
+    }
+
+    async fn wait(&self, at_most: Duration, watched: Option<&str>) -> Result<(), ZkError> {
+        let Some(path) = watched else {
+            tokio::time::sleep(at_most).await;
+            return Ok(());
+        };
+        match self
+            .repeat("watching", path, || self.client.watch_exists(path))
+            .await
+        {
+            Ok((Some(_), watch)) => drop(tokio::time::timeout(at_most, watch.fired()).await),
+            Ok((None, _)) => {}
+            Err(ZkError::Denied { .. }) => tokio::time::sleep(at_most.min(UNREADABLE_PAUSE)).await,
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
+
+impl Session {
     /// Makes one attempt; an error means that the outcome is unknown.
     async fn attempt(&self, request: &ZkRequest) -> Attempt {
         // `certain` turns a definite refusal by the server into a reply, since its outcome is known.
@@ -290,24 +292,6 @@ impl Session {
                 Err(unknown) => Err(unknown.error),
             }
         }
-    }
-
-    /// Waits until the time is over or the watched znode changes, whichever comes first.
-    async fn wait(&self, at_most: Duration, watched: Option<&str>) -> Result<(), ZkError> {
-        let Some(path) = watched else {
-            tokio::time::sleep(at_most).await;
-            return Ok(());
-        };
-        match self
-            .repeat("watching", path, || self.client.watch_exists(path))
-            .await
-        {
-            Ok((Some(_), watch)) => drop(tokio::time::timeout(at_most, watch.fired()).await),
-            Ok((None, _)) => {}
-            Err(ZkError::Denied { .. }) => tokio::time::sleep(at_most.min(UNREADABLE_PAUSE)).await,
-            Err(error) => return Err(error),
-        }
-        Ok(())
     }
 }
 

@@ -52,7 +52,7 @@ pub use access::{PermissionCheck, denied, identities, reach};
 pub use acl::NewAcl;
 pub use acl_calls::{complete_acls, found_acls, read_acls, survey};
 pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store};
-pub use cluster::{decrypted, decrypted_below, read_cluster, read_links, synced_layers};
+pub use cluster::{decrypted, decrypted_below, read_cluster, synced_layers};
 pub use commit::{check_on_server, commit};
 pub use contenders::{CandidateRemoval, break_candidate, contenders, lock_nodes};
 pub use enforcement::enforcement;
@@ -64,7 +64,7 @@ pub use host_property::change_host_property;
 pub use kerberos::Kerberos;
 pub use lineage::read_lineage;
 pub use live_cache::LiveCache;
-pub use lock::{HeldLock, acquire, barrier, prepare, prepare_queue, wait_for_departure, write_once};
+pub use lock::acquire;
 pub use new_acls::{restricted, restricted_in};
 pub use options::{Credentials, SessionOptions, TlsFiles};
 pub use playground::{Playground, converge};
@@ -79,6 +79,8 @@ pub use read::{
 pub use seen_acls::SeenAcls;
 pub use servers::split;
 pub use session::{Session, SessionKey};
-pub use treekeeper_sync::exchange::ReadMethod;
+pub use treekeeper_sync::exchange::{
+    HeldLock, ReadMethod, barrier, prepare, prepare_queue, read_links, wait_for_departure, write_once,
+};
 pub use view::{Children, Znode, children_around, read_znode};
 pub use watch::ClusterWatches;

@@ -154,7 +154,7 @@ impl Session {
         &self,
         parents: impl IntoIterator<Item = &'a ZnodePath>,
     ) -> Result<NewAcls, Error> {
-        let hosts = self.hosts.0.clone().unwrap_or_default();
+        let hosts = self.hosts.path.clone().unwrap_or_default();
         // The three ACLs are for treekeeper's own znodes, the hosts' znodes, and all other znodes.
         let of_all = |own: Acl, of_hosts: Acl, others: Acl| NewAcls {
             own,

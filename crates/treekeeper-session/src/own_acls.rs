@@ -39,7 +39,7 @@ impl Session {
 
     /// Returns the ACL that a new znode of ours inherits; `None` if its parent is open.
     pub(super) async fn inherited_acl(&self, path: &ZnodePath) -> Result<Option<Acl>, Error> {
-        let hosts = self.hosts.0.clone().unwrap_or_default();
+        let hosts = self.hosts.path.clone().unwrap_or_default();
         // The cluster may name another hosts' znode than the configuration.
         let area = HardeningArea::of(path, hosts.path()).unwrap_or(HardeningArea::Hosts);
         let Some(model) = self

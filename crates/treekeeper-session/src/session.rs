@@ -11,10 +11,9 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 use treekeeper_model::acl::{Acl, Identity};
-use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::{ZnodePath, from_hex, hex, printable};
 use treekeeper_process::progress::{NOTE, Progress};
-use treekeeper_sync::exchange::SLOW_ROUND_TRIP;
+use treekeeper_sync::exchange::{ConfiguredHosts, SLOW_ROUND_TRIP};
 use treekeeper_zookeeper::{
     AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
 };
@@ -32,8 +31,7 @@ pub struct Session {
     pub(super) client: Client,
     pub(super) request_timeout: Duration,
     pub jute_maxbuffer: usize,
-    /// The configured hosts' znode, and whether it overrides the one that the cluster names.
-    pub(super) hosts: (Option<HostsPath>, bool),
+    pub(super) hosts: ConfiguredHosts,
     /// As in [`SessionOptions`].
     pub(super) listed_hosts: Arc<[String]>,
     pub(super) new_acl: NewAcl,
@@ -133,7 +131,10 @@ impl Session {
             client,
             request_timeout: options.request_timeout,
             jute_maxbuffer: options.jute_maxbuffer,
-            hosts: (options.hosts.clone(), options.insists_on_hosts),
+            hosts: ConfiguredHosts {
+                path: options.hosts.clone(),
+                insists: options.insists_on_hosts,
+            },
             listed_hosts: options.listed_hosts.clone(),
             new_acl: options.new_acl.clone(),
             is_authenticated: options.is_authenticated(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use treekeeper_model::{DataVersion, Value, ZnodePath};
-use treekeeper_sync::exchange::Client;
+use treekeeper_sync::exchange::{Client, Transport};
 
 use crate::restore::SeenWrites;
 use crate::rollout::Parallel;
@@ -70,7 +70,7 @@ pub enum WaitOutcome<T> {
 }
 
 /// The error of a machine's sessions.
-pub type SessionError<M> = <<M as Machine>::Client as Client>::Error;
+pub type SessionError<M> = <<M as Machine>::Client as Transport>::Error;
 /// A watch on a machine's session.
 pub type Watch<M> = <<M as Machine>::Client as Client>::Watch;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use treekeeper_model::cluster::INITIAL_VERSION;
 use treekeeper_model::{ClusterVersion, DataVersion, Value, printable};
-use treekeeper_sync::exchange::{Client, Fault};
+use treekeeper_sync::exchange::{Client, Fault, Transport};
 use treekeeper_sync::operation::OpFault;
 
 use super::machine::{Machine, Note};

@@ -10,7 +10,7 @@ use treekeeper_model::cluster::{
 use treekeeper_model::{
     ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
 };
-use treekeeper_sync::exchange::Client;
+use treekeeper_sync::exchange::{Client, Transport};
 use treekeeper_sync::operation::Scope;
 
 use super::machine::{Machine, SessionError, WaitOutcome, Watch};

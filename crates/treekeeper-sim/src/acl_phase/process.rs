@@ -1,12 +1,14 @@
 //! One sync of the ACL simulation: performs the operation's requests at once, and meets its mishap.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use memkeeper::database::{self, ConnectionId, Delete, ErrorCode, Response};
 use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
-use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{
     DesiredTree, LiveNode, LiveTree, OnDrift, Relation, Revision, SourceFile, Tree, ZnodePath,
@@ -16,8 +18,8 @@ use treekeeper_plan::acls::{FoundAcl, SetAcl};
 use treekeeper_secrets::SecretNames;
 use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::exchange::{
-    Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
-    ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,
+    self, ConfiguredHosts, Expected, Fault, HeldLock, Multi, Pipeline, ReadAnswer, ReadLimits, ReadMethod,
+    Transport, TreeReader, ZkReply, ZkRequest,
 };
 use treekeeper_sync::operation::{
     BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
@@ -46,6 +48,58 @@ pub struct Process<'a> {
     is_dead: bool,
     is_lock_broken: bool,
     bug: Option<AclBug>,
+}
+
+/// The session of a process, on which every request is answered at once and no time passes.
+struct Direct<'a, 'b>(RefCell<&'a mut Process<'b>>);
+
+impl<'a, 'b> Direct<'a, 'b> {
+    fn of(process: &'a mut Process<'b>) -> Direct<'a, 'b> {
+        Direct(RefCell::new(process))
+    }
+}
+
+impl Transport for Direct<'_, '_> {
+    type Error = &'static str;
+
+    fn now(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn deadline(&self) -> Duration {
+        TIMEOUT
+    }
+
+    fn error_of(&self, _: Fault) -> &'static str {
+        "the exchange failed"
+    }
+
+    async fn send(&self, ask: &ZkRequest) -> Result<ZkReply, &'static str> {
+        let mut process = self.0.borrow_mut();
+        let result = process.call(translate::request(ask));
+        Ok(translate::heard(ask, result, process.session))
+    }
+
+    async fn send_until(&self, ask: &ZkRequest, _: Duration) -> Result<ZkReply, &'static str> {
+        self.send(ask).await
+    }
+
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, &'static str> {
+        self.0.borrow_mut().observe(scope).ok_or("the read failed")
+    }
+
+    async fn observe_permitted(&self, scope: &Scope) -> Result<LiveTree, &'static str> {
+        self.observe(scope).await
+    }
+
+    async fn wait(&self, _: Duration, _: Option<&str>) -> Result<(), &'static str> {
+        Err("no time passes")
+    }
+}
+
+/// Returns the result of an exchange on a [`Direct`] session; `None` if it failed.
+fn finished<T>(exchange: impl Future<Output = Result<T, &'static str>>) -> Option<T> {
+    exchange.now_or_never()?.ok()
 }
 
 fn identity(principal: &str) -> Identity {
@@ -150,7 +204,7 @@ impl<'a> Process<'a> {
 
     fn perform(&mut self, request: Request, number: usize, commit: &Commit) -> Option<Answer> {
         Some(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(self.run(&mut ReadCluster::new(depth))?),
+            Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth)?),
             Request::Fetch { .. } => Answer::Fetched {
                 branch: None,
                 revision: Revision::parse(&revision(number))?,
@@ -168,7 +222,11 @@ impl<'a> Process<'a> {
                 validated: Default::default(),
             },
             Request::Prepare { hosts, state } => {
-                self.run(&mut Prepare::new(hosts.as_ref(), state.as_deref()))?;
+                finished(exchange::prepare(
+                    &Direct::of(self),
+                    hosts.as_ref(),
+                    state.as_deref(),
+                ))?;
                 Answer::Done
             }
             Request::AcquireLock(..) => self.acquire(number)?,
@@ -181,27 +239,38 @@ impl<'a> Process<'a> {
             Request::CheckAccess(..) => Answer::Denied(Vec::new()),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment)),
             Request::Barrier => Answer::BarrierAnswered {
-                held: self.run(&mut Barrier::new(&self.candidates, TIMEOUT))?,
-                cluster: self.run(&mut ReadCluster::new(Depth::Hosts))?,
+                held: self.barrier()?,
+                cluster: self.read_cluster(Depth::Hosts)?,
             },
             Request::Release => Answer::Done,
             other => unreachable!("nothing here leads to `{}`", other.name()),
         })
     }
 
+    fn read_cluster(&mut self, depth: Depth) -> Option<ClusterReading> {
+        finished(exchange::read_cluster(
+            &Direct::of(self),
+            depth,
+            &ConfiguredHosts::default(),
+        ))
+    }
+
+    fn barrier(&mut self) -> Option<bool> {
+        let candidates = self.candidates.clone();
+        finished(exchange::barrier(&Direct::of(self), &candidates))
+    }
+
     fn acquire(&mut self, number: usize) -> Option<Answer> {
-        let waiting = LockTimeouts {
-            for_others: Duration::ZERO,
-            for_answers: TIMEOUT,
-        };
-        let mut acquire = Acquire::new(
+        let ids = vec![format!("{number:032}"); 2];
+        let mut lock = HeldLock::default();
+        let busy = finished(lock.acquire(
+            &Direct::of(self),
             LockStyle::default(),
             "somebody",
-            vec![format!("{number:032}"); 2],
-            waiting,
-        );
-        let busy = self.run(&mut acquire)?;
-        self.candidates = acquire.candidates().to_vec();
+            &ids,
+            Duration::ZERO,
+        ))?;
+        self.candidates = lock.candidates;
         busy.is_none().then(|| {
             Answer::Lock(LockAnswer::Held {
                 candidates: self.candidates.clone(),
@@ -212,20 +281,6 @@ impl<'a> Process<'a> {
 
     fn call(&mut self, request: database::Request) -> Result<Response, ErrorCode> {
         self.ensemble.call(self.connection, request)
-    }
-
-    fn run<E: Exchange>(&mut self, exchange: &mut E) -> Option<E::Output> {
-        let mut heard = ZkReply::Nothing;
-        loop {
-            heard = match exchange.next(heard, Duration::ZERO) {
-                ExchangeStep::End(end) => return end.ok(),
-                ExchangeStep::Ask(ask, _) => {
-                    translate::heard(&ask, self.call(translate::request(&ask)), self.session)
-                }
-                ExchangeStep::Observe(scope, _) => ZkReply::Tree(Box::new(self.observe(&scope)?)),
-                ExchangeStep::Wait { .. } => return None,
-            };
-        }
     }
 
     fn observe(&mut self, scope: &Scope) -> Option<LiveTree> {

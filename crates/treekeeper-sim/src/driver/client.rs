@@ -6,10 +6,10 @@ use treekeeper_controller::{ClusterClient, Runtime};
 use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
 use treekeeper_model::lock_queue::{Contender, Queue};
-use treekeeper_model::{ClusterVersion, LiveTree, Observed, Zxid};
+use treekeeper_model::{ClusterVersion, Observed, Zxid};
 use treekeeper_plan::Plan;
-use treekeeper_sync::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
-use treekeeper_sync::operation::{Denial, Depth, Scope};
+use treekeeper_sync::exchange::{Client, Found, contender};
+use treekeeper_sync::operation::{Denial, Depth};
 
 use super::run::read_cluster;
 use crate::process::{Clock, Session, SessionError};
@@ -17,7 +17,6 @@ use crate::sabotage::Bug;
 use crate::world::OneShot;
 
 impl Client for Session {
-    type Error = SessionError;
     type Watch = OneShot;
 
     fn id(&self) -> i64 {
@@ -32,14 +31,6 @@ impl Client for Session {
         Session::is_over(self)
     }
 
-    fn now(&self) -> Duration {
-        Duration::from_micros(self.world().now())
-    }
-
-    fn error_of(&self, fault: Fault) -> SessionError {
-        fault.into()
-    }
-
     /// Every simulated ACL admits every client.
     fn is_denied(_: &SessionError) -> bool {
         false
@@ -49,15 +40,6 @@ impl Client for Session {
         matches!(error, SessionError::NoNode(_))
     }
 
-    async fn ask(&self, ask: &ZkRequest) -> Result<ZkReply, SessionError> {
-        self.deliver(ask, Delivery::Repeat, &mut None).await
-    }
-
-    async fn ask_once(&self, ask: &ZkRequest) -> Result<ZkReply, SessionError> {
-        let deadline = Duration::from_micros(self.deadline());
-        self.deliver(ask, Delivery::Once { deadline }, &mut None).await
-    }
-
     async fn watch(&self, path: &str) -> Result<(Found, OneShot), SessionError> {
         let watch = self.world().watch_once(self.client, Some(path));
         let found = self.get(path).await?;
@@ -65,10 +47,6 @@ impl Client for Session {
             found.map_or(Found::Absent, |node| Found::Data(node.data, node.stat)),
             watch,
         ))
-    }
-
-    async fn observe(&self, scope: &Scope) -> Result<LiveTree, SessionError> {
-        Session::observe(self, scope).await
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, SessionError> {

@@ -1,12 +1,14 @@
-//! Performs the steps of exchanges on a session.
+//! A session as the core's [`Transport`], and the transactions of a commit.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::Request;
-use treekeeper_sync::exchange::{Delivery, Exchange, ExchangeStep, Need, Pipeline, ZkReply, ZkRequest};
-use treekeeper_sync::operation::{CommitAnswer, Commitment};
+use treekeeper_model::LiveTree;
+use treekeeper_sync::exchange::{Fault, Pipeline, Transport, ZkReply, ZkRequest};
+use treekeeper_sync::operation::{CommitAnswer, Commitment, Scope};
 
 use crate::process::{Answer, Session, SessionError};
 use crate::sabotage::Bug;
@@ -17,58 +19,107 @@ use crate::world::{Lost, Sent};
 /// How often a wait is polled at least: a watch is a hint, and may never fire.
 const WAIT_LOOK: Micros = 50 * MILLISECOND;
 
+/// A session that informs the checker when its first request is answered.
+pub(super) struct Announced<'a> {
+    pub session: &'a Session,
+    pub first: Cell<Option<Sent>>,
+}
+
+impl Transport for Session {
+    type Error = SessionError;
+
+    fn now(&self) -> Duration {
+        Duration::from_micros(self.clock())
+    }
+
+    fn deadline(&self) -> Duration {
+        Duration::from_micros(Session::deadline(self))
+    }
+
+    fn error_of(&self, fault: Fault) -> SessionError {
+        fault.into()
+    }
+
+    async fn send(&self, ask: &ZkRequest) -> Result<ZkReply, SessionError> {
+        self.deliver(ask, Delivery::Repeat(None)).await
+    }
+
+    async fn send_until(&self, ask: &ZkRequest, deadline: Duration) -> Result<ZkReply, SessionError> {
+        self.deliver(ask, Delivery::Once { deadline }).await
+    }
+
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, SessionError> {
+        Session::observe(self, scope).await
+    }
+
+    /// Every simulated ACL admits every client.
+    async fn observe_permitted(&self, scope: &Scope) -> Result<LiveTree, SessionError> {
+        Session::observe(self, scope).await
+    }
+
+    async fn wait(&self, at_most: Duration, _: Option<&str>) -> Result<(), SessionError> {
+        self.world().sleep(micros(at_most).min(WAIT_LOOK)).await;
+        Ok(())
+    }
+}
+
+impl Transport for Announced<'_> {
+    type Error = SessionError;
+
+    fn now(&self) -> Duration {
+        self.session.now()
+    }
+
+    fn deadline(&self) -> Duration {
+        Transport::deadline(self.session)
+    }
+
+    fn error_of(&self, fault: Fault) -> SessionError {
+        fault.into()
+    }
+
+    async fn send(&self, ask: &ZkRequest) -> Result<ZkReply, SessionError> {
+        self.session
+            .deliver(ask, Delivery::Repeat(self.first.take()))
+            .await
+    }
+
+    async fn send_until(&self, ask: &ZkRequest, deadline: Duration) -> Result<ZkReply, SessionError> {
+        self.session.send_until(ask, deadline).await
+    }
+
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, SessionError> {
+        self.session.observe(scope).await
+    }
+
+    async fn observe_permitted(&self, scope: &Scope) -> Result<LiveTree, SessionError> {
+        self.session.observe_permitted(scope).await
+    }
+
+    async fn wait(&self, at_most: Duration, watched: Option<&str>) -> Result<(), SessionError> {
+        self.session.wait(at_most, watched).await
+    }
+}
+
+/// The retry policy of a request.
+enum Delivery {
+    /// Again after each broken connection; the checker is informed of the answer if the request has a label.
+    Repeat(Option<Sent>),
+    Once {
+        deadline: Duration,
+    },
+}
+
 impl Session {
-    /// Runs an exchange to its end.
-    pub async fn run<E: Exchange>(&self, exchange: &mut E) -> Result<E::Output, SessionError> {
-        self.run_as(exchange, None).await
-    }
-
-    /// Like `run`; the checker is informed when the first request is answered.
-    pub async fn run_as<E: Exchange>(
-        &self,
-        exchange: &mut E,
-        first: Option<Sent>,
-    ) -> Result<E::Output, SessionError> {
-        let mut sent = first;
-        let mut heard = ZkReply::Nothing;
-        loop {
-            let now = Duration::from_micros(self.clock());
-            heard = match exchange.next(heard, now) {
-                ExchangeStep::End(end) => return end.map_err(SessionError::from),
-                ExchangeStep::Observe(scope, need) => match (self.observe(&scope).await, need) {
-                    (Ok(tree), _) => ZkReply::Tree(Box::new(tree)),
-                    (Err(error), Need::May) => ZkReply::Lost(format!("{error:?}")),
-                    (Err(error), Need::Must | Need::Permitted) => return Err(error),
-                },
-                ExchangeStep::Wait { at_most, .. } => {
-                    self.world().sleep(micros(at_most).min(WAIT_LOOK)).await;
-                    ZkReply::Nothing
-                }
-                ExchangeStep::Ask(ask, delivery) => {
-                    match (self.deliver(&ask, delivery, &mut sent).await, delivery) {
-                        (Err(error), Delivery::Try) => ZkReply::Lost(format!("{error:?}")),
-                        (asked, _) => asked?,
-                    }
-                }
-            };
-        }
-    }
-
-    pub(super) async fn deliver(
-        &self,
-        ask: &ZkRequest,
-        delivery: Delivery,
-        sent: &mut Option<Sent>,
-    ) -> Result<ZkReply, SessionError> {
+    async fn deliver(&self, ask: &ZkRequest, delivery: Delivery) -> Result<ZkReply, SessionError> {
         let ask = &match self.access.tampering.ask(ask.clone()) {
             Ok(ask) => ask,
             Err(spoiled) => return Ok(spoiled),
         };
-        let sent = sent.take();
         let (request, (action, path)) = (request(ask), ask.subject());
         let about = format!("{action} {path}");
         let answer = match delivery {
-            Delivery::Repeat | Delivery::Try => Answer::Certain(self.repeat(&about, request, sent).await?),
+            Delivery::Repeat(sent) => Answer::Certain(self.repeat(&about, request, sent).await?),
             Delivery::Once { deadline } => self.ask_once(&about, request, micros(deadline)).await?,
         };
         Ok(self.access.tampering.heard(

@@ -1,5 +1,6 @@
 //! One process: an operation or intervention from its first request to its end, as the engine drives it.
 
+use std::cell::Cell;
 use std::fmt::Write;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,16 +15,14 @@ use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{Failure, LiveNode, Revision, Tree, ZnodePath};
 use treekeeper_report::plan::masked_json;
 use treekeeper_solr::{Znodes, baseline, read_indexes};
-use treekeeper_sync::exchange::{
-    Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
-    ServerCheck, WriteOnce,
-};
+use treekeeper_sync::exchange::{self, ConfiguredHosts, Expected, HeldLock, LastReading};
 use treekeeper_sync::intervention::{self, Command, Intervention};
 use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Event, LockAnswer, Operation, Outcome, Receipt, Scope, Store, Survey,
     Timestamp,
 };
 
+use super::exchange::Announced;
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
 use crate::git::{self, Source};
@@ -221,7 +220,7 @@ impl Driver<'_> {
 
     async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
         let world = self.drive.access.world.clone();
-        let request_timeout = Duration::from_micros(self.drive.access.request_timeout);
+
         let session = &self.session;
         Ok(match request {
             Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
@@ -248,11 +247,10 @@ impl Driver<'_> {
                 self.drive.source.read(&revision, &rules, &mut self.expected)?
             }
             Request::Prepare { hosts, state } => {
-                let mut prepare = Prepare::new(hosts.as_ref(), state.as_deref());
-                session.run(&mut prepare).await?;
+                exchange::prepare(session, hosts.as_ref(), state.as_deref()).await?;
                 Answer::Done
             }
-            Request::AcquireLock(_, style) => self.acquire(style, request_timeout).await?,
+            Request::AcquireLock(_, style) => self.acquire(style).await?,
             Request::Observe(scope) => {
                 world.with_checker(|checker| checker.observe_begins(self.number));
                 let mut observed = session.observe_again(&scope, &self.expected).await?;
@@ -280,14 +278,15 @@ impl Driver<'_> {
                 world.count("plans that the server was asked about");
                 let id = world.draw(|random| random.hexadecimal(32));
                 let (hosts, state) = (hosts.as_ref(), state.as_deref());
-                let mut check = ServerCheck::of_commitment(&commitment, hosts, state, &id, request_timeout);
-                Answer::ServerChecked(session.run(&mut check).await?)
+                Answer::ServerChecked(
+                    exchange::check_commitment(session, &commitment, hosts, state, &id).await?,
+                )
             }
             // Every simulated ACL admits every client.
             Request::CheckAccess(..) => Answer::Denied(Vec::new()),
             Request::Barrier => {
                 world.count("barriers");
-                let held = self.barrier(request_timeout).await?;
+                let held = self.barrier().await?;
                 let cluster = self.read_cluster(Depth::Hosts).await?;
                 Answer::BarrierAnswered { held, cluster }
             }
@@ -308,8 +307,11 @@ impl Driver<'_> {
     }
 
     async fn release(&mut self) -> Result<Answer, SessionError> {
-        let candidates = std::mem::take(&mut self.candidates);
-        let released = self.session.run(&mut Release::new(candidates)).await;
+        let mut lock = HeldLock {
+            candidates: std::mem::take(&mut self.candidates),
+            since_ms: 0,
+        };
+        let released = lock.release(&self.session).await;
         self.session.must_close = released.is_err();
         released.map(|_| Answer::Done)
     }
@@ -321,7 +323,8 @@ impl Driver<'_> {
             session.world().count("commitments of several transactions");
         }
         let connection = session.world().connection(session.client);
-        let read = async { session.run(&mut ReadCluster::new(Depth::Versions)).await };
+        let hosts = ConfiguredHosts::default();
+        let read = exchange::read_cluster(session, Depth::Versions, &hosts);
         let answer = match self.last_reading.confirm(connection, read).await {
             Err(answer) if session.access.tampering.bug() != Some(Bug::RestoreUnnoticed) => answer,
             _ => session.commit(commitment, self.commitments, connection).await,
@@ -331,38 +334,30 @@ impl Driver<'_> {
     }
 
     /// Returns whether the lock is still held. A client usually learns here that its session has expired.
-    async fn barrier(&mut self, request_timeout: Duration) -> Result<bool, SessionError> {
-        let barrier = || Barrier::new(&self.candidates, request_timeout);
-        let held = self.session.run(&mut barrier()).await;
+    async fn barrier(&mut self) -> Result<bool, SessionError> {
+        let held = exchange::barrier(&self.session, &self.candidates).await;
         let second = self.saboteur.second_session(&self.session, &self.candidates);
         let Some(session) = second.await else {
             return held;
         };
         self.session = session;
-        self.session.run(&mut barrier()).await
+        exchange::barrier(&self.session, &self.candidates).await
     }
 
-    async fn acquire(
-        &mut self,
-        style: Option<LockStyle>,
-        request_timeout: Duration,
-    ) -> Result<Answer, Failure> {
+    async fn acquire(&mut self, style: Option<LockStyle>) -> Result<Answer, Failure> {
         let (style, session) = (style.unwrap_or(self.drive.lock), &self.session);
         let id = |_: &Queue| session.world().draw(|random| random.hexadecimal(32));
         let ids = Queue::of(style).iter().map(id);
-        let ids = ids.map(|id| session.access.tampering.id(id)).collect();
-        let waiting = LockTimeouts {
-            for_others: Duration::from_micros(self.drive.lock_wait),
-            for_answers: request_timeout,
-        };
-        let mut acquire = Acquire::new(style, "somebody", ids, waiting);
-        let held = session.run(&mut acquire).await;
-        self.candidates = acquire.candidates().to_vec();
+        let ids: Vec<String> = ids.map(|id| session.access.tampering.id(id)).collect();
+        let wait = Duration::from_micros(self.drive.lock_wait);
+        let mut lock = HeldLock::default();
+        let held = lock.acquire(session, style, "somebody", &ids, wait).await;
+        self.candidates = lock.candidates;
         Ok(Answer::Lock(match held? {
             Some(held) => LockAnswer::Busy(held),
             None => LockAnswer::Held {
                 candidates: self.candidates.clone(),
-                since_ms: acquire.since_ms(),
+                since_ms: lock.since_ms,
             },
         }))
     }
@@ -388,10 +383,8 @@ impl Driver<'_> {
     async fn reopen_once(&mut self, deadline: Micros) -> Result<Option<ClusterReading>, SessionError> {
         self.session.let_go();
         self.session = Session::open(&self.drive.access).await?;
-        let span = deadline.saturating_sub(self.session.world().now());
-        let mut departure =
-            AwaitLockExpiry::new(self.drive.lock, &self.candidates, Duration::from_micros(span));
-        if !self.session.run(&mut departure).await? {
+        let span = Duration::from_micros(deadline.saturating_sub(self.session.world().now()));
+        if !exchange::wait_for_departure(&self.session, self.drive.lock, &self.candidates, span).await? {
             return Ok(None);
         }
         let cluster = read_cluster(&self.session, Depth::Hosts).await?;
@@ -432,9 +425,9 @@ async fn read_store(session: &Session, paths: Vec<ZnodePath>) -> Result<Store, S
 /// Reads what the cluster says of itself.
 pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterReading, SessionError> {
     let operation = session.operation();
-    let read = session
-        .run_as(&mut ReadCluster::new(depth), operation.map(Sent::Reading))
-        .await?;
+    let first = Cell::new(operation.map(Sent::Reading));
+    let read =
+        exchange::read_cluster(&Announced { session, first }, depth, &ConfiguredHosts::default()).await?;
     if let Some(operation) = operation {
         session
             .world()
@@ -461,8 +454,7 @@ pub async fn intervene(access: &Access, command: Command) -> Option<intervention
             }
             intervention::Request::Write(ops) => {
                 let ops = access.tampering.intervention(ops);
-                let timeout = Duration::from_micros(access.request_timeout);
-                let written = session.run(&mut WriteOnce::new(ops, timeout)).await;
+                let written = exchange::write_once(&session, ops).await;
                 written.unwrap_or_else(|error| intervention::Answer::Failed(error.into()))
             }
             intervention::Request::ReadCluster(depth) => answered(read_cluster(&session, depth).await),

@@ -4,15 +4,12 @@
 //! A candidate is ours by its id, which no other client can know, and by its owning session: after a broken
 //! connection we look for it before creating another one.
 
-use std::time::Duration;
-
 use treekeeper_model::lock_queue::{CandidateStat, Contender, Queue};
 use treekeeper_model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
 use treekeeper_secrets::SecretNames;
 
-use super::{
-    Created, Delivery, Exchange, ExchangeStep, Fault, Found, NewNode, Prepare, Read, Stat, ZkReply, ZkRequest,
-};
+use super::transport::list;
+use super::{Created, Fault, NewNode, Stat, Transport, ZkReply, ZkRequest, prepare_queue, refusal};
 use crate::operation::OpFault;
 
 /// The maximum number of attempts to create a candidate while the connection keeps breaking.
@@ -57,156 +54,76 @@ pub fn unread_contender(queue: Queue, path: String, stat: Option<Stat>) -> Conte
     }
 }
 
-/// An exchange that creates a candidate and returns it.
-#[derive(Debug)]
-pub(crate) struct NewCandidate {
+/// Creates a candidate and returns it. `id` is unique and has 32 hexadecimal digits.
+pub(super) async fn create_candidate<T: Transport>(
+    session: &T,
     queue: Queue,
-    id: String,
-    owner: String,
-    request_timeout: Duration,
-    deadline: Option<Duration>,
-    tries: usize,
-    step: CandidateStep,
-}
+    id: &str,
+    owner: &str,
+) -> Result<Created, T::Error> {
+    debug_assert!(id.len() == 32, "an id is long enough to be unique");
+    let action = "creating a candidate in";
+    let directory = queue.directory();
+    let request = ZkRequest::Create(NewNode::EphemeralSequential {
+        prefix: format!("{directory}/{}", queue.prefix(id)),
+        data: owner.as_bytes().to_vec(),
+    });
 
-#[derive(Debug)]
-enum CandidateStep {
-    Creating,
-    /// There is no queue yet.
-    Preparing(Prepare),
-    Listing,
-    /// Checks the nodes that carry our id, last one first.
-    Judging(Vec<ZnodePath>),
-}
-
-impl NewCandidate {
-    /// Returns the exchange, not started yet. `id` is unique and has 32 hexadecimal digits.
-    pub fn new(queue: Queue, id: String, owner: String, request_timeout: Duration) -> NewCandidate {
-        debug_assert!(id.len() == 32, "an id is long enough to be unique");
-        NewCandidate {
-            queue,
-            id,
-            owner,
-            request_timeout,
-            deadline: None,
-            tries: 0,
-            step: CandidateStep::Creating,
-        }
-    }
-
-    fn create(&mut self, now: Duration) -> ExchangeStep<Created> {
-        let deadline = *self.deadline.get_or_insert(now + self.request_timeout);
-        if self.tries == TRIES_MAX {
-            return ExchangeStep::End(Err(Fault::Interrupted {
-                action: format!("creating a candidate in {}", self.queue.directory()),
-                tries: TRIES_MAX,
-            }));
-        }
-        self.tries += 1;
-        self.step = CandidateStep::Creating;
-        let node = NewNode::EphemeralSequential {
-            prefix: format!("{}/{}", self.queue.directory(), self.queue.prefix(&self.id)),
-            data: self.owner.clone().into_bytes(),
-        };
-        ExchangeStep::Ask(ZkRequest::Create(node), Delivery::Once { deadline })
-    }
-
-    /// Continues to create the queue, and then the candidate.
-    fn prepare(&mut self, mut queue: Prepare, reply: ZkReply, now: Duration) -> ExchangeStep<Created> {
-        match queue.next(reply, now).ended() {
-            Err(step) => {
-                self.step = CandidateStep::Preparing(queue);
-                step
-            }
-            Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
-            Ok(Ok(())) => self.create(now),
-        }
-    }
-
-    fn list(&mut self) -> ExchangeStep<Created> {
-        self.step = CandidateStep::Listing;
-        ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
-            self.queue.directory(),
-        ))]))
-    }
-
-    /// Checks the next node that carries our id; creates a candidate if none is left.
-    fn judge(&mut self, left: Vec<ZnodePath>, now: Duration) -> ExchangeStep<Created> {
-        let Some(next) = left.last().cloned() else {
-            return self.create(now);
-        };
-        self.step = CandidateStep::Judging(left);
-        ExchangeStep::repeat(ZkRequest::Stat(next))
-    }
-
-    fn listed(&mut self, names: &[String], now: Duration) -> ExchangeStep<Created> {
-        let directory = ZnodePath::fixed(self.queue.directory());
-        let ours = names.iter().filter(|name| name.starts_with(&self.id));
-        let ours = ours.map(|name| directory.join(name)).collect();
-        self.judge(ours, now)
-    }
-
-    fn judged(
-        &mut self,
-        mut left: Vec<ZnodePath>,
-        stat: Option<Stat>,
-        session: i64,
-        now: Duration,
-    ) -> ExchangeStep<Created> {
-        let looked_at = left.pop();
-        match (looked_at, stat.filter(|stat| stat.ephemeral_owner == session)) {
-            (Some(path), Some(stat)) => ExchangeStep::End(Ok(Created {
-                path,
-                ctime_ms: stat.ctime_ms,
-                siblings: None,
-            })),
-            _ => self.judge(left, now),
-        }
-    }
-}
-
-impl Exchange for NewCandidate {
-    type Output = Created;
-
-    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
-        let directory = self.queue.directory();
-        let step = std::mem::replace(&mut self.step, CandidateStep::Creating);
-        match (step, reply) {
-            (CandidateStep::Creating, ZkReply::Nothing) => self.create(now),
-            (CandidateStep::Creating, ZkReply::Created(created)) => {
+    let deadline = session.deadline();
+    for _ in 0..TRIES_MAX {
+        match session.send_until(&request, deadline).await? {
+            ZkReply::Created(created) => {
                 debug_assert!(
-                    created.path.name().starts_with(&self.id),
+                    created.path.name().starts_with(id),
                     "the server only adds a number to the name"
                 );
-                ExchangeStep::End(Ok(created))
+                return Ok(created);
             }
             // The candidate may exist, so look for our id in the queue before creating a second one.
-            (CandidateStep::Creating, ZkReply::Lost(_)) => self.list(),
+            ZkReply::Lost(_) => {
+                if let Some(created) = find_candidate(session, directory, id).await? {
+                    return Ok(created);
+                }
+            }
             // The queue's directory is missing and has to be created first.
-            (CandidateStep::Creating, ZkReply::Refused(_, OpFault::NoNode)) => {
-                self.prepare(Prepare::queue(self.queue), ZkReply::Nothing, now)
+            ZkReply::Refused(_, OpFault::NoNode) => prepare_queue(session, queue).await?,
+            ZkReply::Refused(_, cause) => {
+                return Err(session.error_of(Fault::refused(action, directory, cause)));
             }
-            (CandidateStep::Preparing(queue), reply) => self.prepare(queue, reply, now),
-            (CandidateStep::Creating, ZkReply::Refused(_, cause)) => {
-                ExchangeStep::End(Err(Fault::refused("creating a candidate in", directory, cause)))
-            }
-            (CandidateStep::Listing, ZkReply::Found(found)) => match found.into_iter().next() {
-                Some(Found::Children(names)) => self.listed(&names, now),
-                Some(Found::Absent) => self.create(now),
-                other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
-            },
-            // A listed znode with our id is our candidate only if this session owns it.
-            (CandidateStep::Judging(left), ZkReply::Stat(stat, session)) => {
-                self.judged(left, stat, session, now)
-            }
-            (_, ZkReply::Refused(_, cause)) => {
-                ExchangeStep::End(Err(Fault::refused("listing", directory, cause)))
-            }
-            (_, reply) => ExchangeStep::End(Err(Fault::unexpected(
-                "creating a candidate in",
-                directory,
-                &reply,
-            ))),
+            reply => return Err(refusal(session, &request, reply)),
         }
     }
+    Err(session.error_of(Fault::Interrupted {
+        action: format!("{action} {directory}"),
+        tries: TRIES_MAX,
+    }))
+}
+
+/// Returns the candidate that has our id and belongs to this session, if there is one.
+async fn find_candidate<T: Transport>(
+    session: &T,
+    directory: &'static str,
+    id: &str,
+) -> Result<Option<Created>, T::Error> {
+    let mut names = list(session, directory).await?;
+    names.retain(|name| name.starts_with(id));
+    while let Some(name) = names.pop() {
+        let path = ZnodePath::fixed(directory).join(&name);
+        let request = ZkRequest::Stat(path.clone());
+        match session.send(&request).await? {
+            ZkReply::Stat(Some(stat), session_id) if stat.ephemeral_owner == session_id => {
+                return Ok(Some(Created {
+                    path,
+                    ctime_ms: stat.ctime_ms,
+                    siblings: None,
+                }));
+            }
+            ZkReply::Stat(..) => {}
+            ZkReply::Refused(_, cause) => {
+                return Err(session.error_of(Fault::refused("listing", directory, cause)));
+            }
+            reply => return Err(refusal(session, &request, reply)),
+        }
+    }
+    Ok(None)
 }

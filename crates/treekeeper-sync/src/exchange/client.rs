@@ -1,13 +1,13 @@
 //! A ZooKeeper session, as the protocols of agents and daemons use it.
 
-use std::fmt::Display;
 use std::time::Duration;
 
 use treekeeper_model::cluster::{Host, STATE_PATH};
-use treekeeper_model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
+use treekeeper_model::{DataVersion, SharedBytes, ZnodePath};
 
-use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
-use crate::operation::{Op, OpFault, Scope};
+use super::transport::{list, read_one};
+use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, Transport, ZkReply, ZkRequest, refusal};
+use crate::operation::{Op, OpFault};
 
 /// The maximum number of attempts to write a znode that other clients write at the same time.
 pub const TRIES_MAX: usize = 5;
@@ -25,8 +25,7 @@ pub struct ReadNode {
 /// result cannot express, such as NoAuth. The provided methods repeat a request after a broken connection, so a write may
 /// find its own effect.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
-pub trait Client {
-    type Error: Display;
+pub trait Client: Transport {
     /// A future that completes when a znode may have been written, created or deleted, or the session has ended.
     type Watch: Future<Output = ()> + Unpin;
 
@@ -36,27 +35,27 @@ pub trait Client {
     fn timeout(&self) -> Duration;
     /// Returns whether the session is known to have ended.
     fn is_over(&self) -> bool;
-    /// Returns the time by a monotonic clock of this process.
-    fn now(&self) -> Duration;
-    /// Returns the error for a fault.
-    fn error_of(&self, fault: Fault) -> Self::Error;
     /// Returns whether an error is NoAuth.
     fn is_denied(error: &Self::Error) -> bool;
     /// Returns whether an error is the server's answer, so that another session would not help.
     fn is_refused(error: &Self::Error) -> bool;
 
-    /// Sends a request, again after each broken connection.
-    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error>;
-    /// Sends a request once; `ZkReply::Lost` if the connection broke.
-    async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error>;
     /// Reads a znode, which may be absent or unreadable, and watches it from that moment on.
     async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), Self::Error>;
-    /// Reads subtrees and single znodes in batches.
-    async fn observe(&self, scope: &Scope) -> Result<LiveTree, Self::Error>;
     /// Reads the hosts that are connected.
     async fn hosts(&self) -> Result<Vec<Host>, Self::Error>;
     /// Waits until a broken connection is back, or the session has ended.
     async fn reconnected(&self);
+
+    /// Sends a request, again after each broken connection.
+    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error> {
+        self.send(request).await
+    }
+
+    /// Sends a request once; `ZkReply::Lost` if the connection broke.
+    async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error> {
+        self.send_until(request, self.deadline()).await
+    }
 
     /// Waits until this session's server has every earlier write. Even a refused check passes through the leader.
     async fn await_leader(&self) -> Result<(), Self::Error> {
@@ -68,10 +67,10 @@ pub trait Client {
 
     /// Reads a znode; `None` if it is absent.
     async fn get(&self, path: &str) -> Result<Option<ReadNode>, Self::Error> {
-        let request = ZkRequest::Read(vec![Read::Data(ZnodePath::spelled(path))]);
-        match read(self, &request).await? {
+        match read_one(self, Read::Data(ZnodePath::spelled(path))).await? {
             Found::Data(data, stat) => Ok(Some(ReadNode { data, stat })),
-            _ => Ok(None),
+            Found::Refused(cause) => Err(self.error_of(Fault::refused("reading", path, cause))),
+            Found::Absent | Found::Children(_) => Ok(None),
         }
     }
 
@@ -104,11 +103,7 @@ pub trait Client {
 
     /// Lists a znode's children; none if it is absent.
     async fn children(&self, path: &str) -> Result<Vec<String>, Self::Error> {
-        let request = ZkRequest::Read(vec![Read::Children(ZnodePath::spelled(path))]);
-        match read(self, &request).await? {
-            Found::Children(names) => Ok(names),
-            _ => Ok(Vec::new()),
-        }
+        list(self, path).await
     }
 
     /// Returns a znode's stat; `None` if it is absent.
@@ -156,15 +151,6 @@ pub fn creation(path: &str, data: &[u8], kind: Kind) -> ZkRequest {
     ZkRequest::Create(NewNode::Other(ZnodePath::spelled(path), data.to_vec(), kind))
 }
 
-/// Returns the error for an answer that the caller cannot continue with.
-pub fn refusal<C: Client + ?Sized>(client: &C, request: &ZkRequest, reply: ZkReply) -> C::Error {
-    let (action, path) = request.subject();
-    client.error_of(match reply {
-        ZkReply::Refused(_, cause) => Fault::refused(action, path, cause),
-        reply => Fault::unexpected(action, path, &reply),
-    })
-}
-
 /// Returns the error after [`TRIES_MAX`] attempts.
 pub fn contended<C: Client>(client: &C, action: &'static str, path: &str) -> C::Error {
     client.error_of(Fault::Contended {
@@ -172,15 +158,4 @@ pub fn contended<C: Client>(client: &C, action: &'static str, path: &str) -> C::
         path: path.to_owned(),
         tries: TRIES_MAX,
     })
-}
-
-async fn read<C: Client + ?Sized>(client: &C, request: &ZkRequest) -> Result<Found, C::Error> {
-    let reply = match client.ask(request).await? {
-        ZkReply::Found(mut found) if found.len() == 1 => match found.remove(0) {
-            Found::Refused(cause) => ZkReply::Refused(None, cause),
-            found => return Ok(found),
-        },
-        reply => reply,
-    };
-    Err(refusal(client, request, reply))
 }

@@ -1,334 +1,187 @@
 //! Reading the cluster's own nodes: `/hosts`, the hosts below it, and treekeeper's state.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use treekeeper_model::cluster::{
-    ClusterReading, ClusterState, Host, HostRecords, HostsNode, HostsPath, OWN_PATH, ROLLOUT_PATH,
-    ROOTS_PATH, ROSTER_PATH, STATE_PATH, StateNode, StateReading,
+    ClusterReading, Host, HostRecords, HostsNode, HostsPath, OWN_PATH, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
+    STATE_PATH, StateNode, StateReading,
 };
 use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
-use treekeeper_model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::{
-    ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
-    decode, printable, write_json,
+    ClusterVersion, DataVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value,
+    ZnodePath, Zxid, decode, printable, write_json,
 };
 use treekeeper_secrets::{MASK, SecretNames};
 
-use super::{Exchange, ExchangeStep, Fault, FollowLinks, Found, LinkCache, Need, Read, ZkReply, ZkRequest};
+use super::links::LinkCache;
+use super::{Fault, Found, Read, Transport, ZkReply, ZkRequest, refusal};
 use crate::operation::{Depth, OpFault, Scope};
 
 /// Above this many hosts `/hosts` is considered damaged.
 const HOSTS_MAX: usize = 100_000;
 
-/// A lookup of the version that a host links to.
-type LinkLookup = Box<dyn FnMut(&KnownZnodes) -> Result<Value, LinkError> + Send>;
+/// The hosts' znode that the configuration names.
+#[derive(Clone, Debug, Default)]
+pub struct ConfiguredHosts {
+    pub path: Option<HostsPath>,
+    /// Whether it is read even if the state names another znode.
+    pub insists: bool,
+}
+
+/// A reading of the cluster's own znodes, without the hosts.
+struct OwnNodes {
+    cluster: ClusterReading,
+    /// The names of the registered hosts, sorted.
+    names: Vec<String>,
+    roots: Option<(SharedBytes, DataVersion)>,
+}
 
 /// Reads `/hosts` and the state in one round trip, and the hosts, if wanted and there are any, in another.
 ///
 /// When the cluster is stopped the hosts are always read, best effort: a refused operator wants to know why.
-pub struct ReadCluster {
+///
+/// # Errors
+/// NoAuth on one of them, a missing chroot, a lost session, the request deadline.
+pub async fn read_cluster<T: Transport>(
+    session: &T,
     depth: Depth,
-    hosts_path: HostsPath,
-    /// The configured hosts znode, if any.
-    configured: Option<HostsPath>,
-    /// Whether the hosts znode that the state records overrides the configured one.
-    follows: bool,
-    step: ReadClusterStep,
-    own: OwnNodes,
-    hosts: Vec<Host>,
-}
-
-#[derive(Default)]
-struct OwnNodes {
-    hosts_node: Option<HostsNode>,
-    names: Vec<String>,
-    /// `None` if the znode is absent.
-    state: Option<StateReading>,
-    roots: Option<(SharedBytes, treekeeper_model::DataVersion)>,
-    history: Option<BTreeSet<u64>>,
-    edits: Option<BTreeSet<u64>>,
-    own_names: Option<Vec<String>>,
-    host_records: Option<HostRecords>,
-    denied: Vec<ZnodePath>,
-    is_state_gone: bool,
-    is_history_gone: bool,
-}
-
-enum ReadClusterStep {
-    Begin,
-    /// Everything was requested at once.
-    Own,
-    Hosts,
-    /// A host's version is a link; its index in the list, and the hosts whose links are still to be followed.
-    Links(usize, Box<FollowLinks<LinkLookup>>, Vec<(usize, ZnodePath)>),
-}
-
-impl ReadCluster {
-    /// Returns an exchange that reads to this depth.
-    pub fn new(depth: Depth) -> ReadCluster {
-        ReadCluster {
-            depth,
-            hosts_path: HostsPath::default(),
-            configured: None,
-            follows: true,
-            step: ReadClusterStep::Begin,
-            own: OwnNodes::default(),
-            hosts: Vec::new(),
-        }
-    }
-
-    /// Reads the hosts at the configured znode; with `insists`, even if the state names another znode.
-    pub fn at(mut self, configured: Option<&HostsPath>, insists: bool) -> ReadCluster {
-        self.hosts_path = configured.cloned().unwrap_or_default();
-        self.configured = configured.cloned();
-        self.follows = !insists;
-        self
-    }
-
-    /// Returns the hosts znode that the state names, if it differs from the znode that was read.
-    fn recorded_elsewhere(&self) -> Option<HostsPath> {
-        let recorded = &self.own.known_state()?.hosts;
-        (self.follows && *recorded != self.hosts_path).then(|| recorded.clone())
-    }
-
-    /// Returns the first reads, in the order in which [`OwnNodes::take`] expects them.
-    fn reads(&self) -> Vec<Read> {
-        let mut reads = vec![
-            Read::Data(self.hosts_path.path().clone()),
-            Read::Children(self.hosts_path.path().clone()),
-            Read::Data(ZnodePath::fixed(STATE_PATH)),
-            Read::Data(ZnodePath::root()),
-            Read::Data(ZnodePath::fixed(ROOTS_PATH)),
-        ];
-        if self.depth == Depth::Versions {
-            // Only its existence matters.
-            reads.push(Read::Data(ZnodePath::fixed(HISTORY_PATH)));
-        } else {
-            reads.extend([HISTORY_PATH, EDITS_PATH].map(|ring| Read::Children(ZnodePath::fixed(ring))));
-        }
-        if matches!(self.depth, Depth::HostRecords | Depth::Permitted) {
-            // The list shows which other records need no request. It must follow the state.
-            reads.push(Read::Children(ZnodePath::fixed(OWN_PATH)));
-        }
-        reads
-    }
-
-    /// Takes the cluster's own znodes, and requests the hosts if the depth needs them.
-    fn own_found(&mut self, found: Vec<Found>) -> ExchangeStep<ClusterReading> {
-        let reads = self.reads();
-        debug_assert!(reads.len() == found.len(), "each read has an answer");
-        for (read, found) in reads.iter().zip(found) {
-            let is_denied = matches!(found, Found::Refused(OpFault::NoAuth));
-            // Without the list, each record is requested.
-            if is_denied && read.path().as_str() == OWN_PATH {
-                continue;
+    configured: &ConfiguredHosts,
+) -> Result<ClusterReading, T::Error> {
+    // Start over if the state names another hosts znode than the one that was read.
+    let mut hosts_path = configured.path.clone().unwrap_or_default();
+    let OwnNodes {
+        mut cluster, names, ..
+    } = loop {
+        let own = read_own_nodes(session, depth, &hosts_path).await?;
+        match own.cluster.state.state() {
+            Some(state) if !configured.insists && state.hosts != hosts_path => {
+                hosts_path = state.hosts.clone()
             }
-            if is_denied
-                && self.depth == Depth::Permitted
-                && self.own.leave_out(read.path(), &self.hosts_path)
-            {
-                continue;
-            }
-            if let Err(fault) = self.own.take(read, found, &self.hosts_path) {
-                return ExchangeStep::End(Err(fault));
-            }
+            _ => break own,
         }
-        self.own.finish();
+    };
+    cluster.other_hosts = configured.path.clone().filter(|path| *path != hosts_path);
 
-        // Start over if the state names another hosts znode than the one that was read.
-        if let Some(recorded) = self.recorded_elsewhere() {
-            self.hosts_path = recorded;
-            self.own = OwnNodes::default();
-            self.step = ReadClusterStep::Own;
-            return ExchangeStep::repeat(ZkRequest::Read(self.reads()));
-        }
-
-        let is_stopped = self
-            .own
-            .hosts_node
-            .as_ref()
-            .is_some_and(|node| node.version == Ok(ClusterVersion::Stop));
-        // `names` are the registered hosts, and the records are the roster and the rollout. `Need` says which
-        // failures are tolerated: none (`Must`), denials (`Permitted`) or all (`May`).
-        match self.depth {
-            _ if self.own.names.is_empty() && !self.reads_host_records() => self.end(),
-            Depth::Hosts | Depth::HostRecords => self.ask_hosts(Need::Must),
-            Depth::Permitted => self.ask_hosts(Need::Permitted),
-            Depth::Versions if is_stopped => self.ask_hosts(Need::May),
-            Depth::Versions => self.end(),
-        }
+    // The roster and the rollout cannot exist before the first sync.
+    let reads_records = matches!(depth, Depth::HostRecords | Depth::Permitted) && has_state(&cluster);
+    let hosts_node = cluster.hosts_node.as_ref();
+    let is_stopped = hosts_node.is_some_and(|node| node.version == Ok(ClusterVersion::Stop));
+    if (names.is_empty() && !reads_records) || (depth == Depth::Versions && !is_stopped) {
+        return Ok(cluster);
     }
 
-    /// Returns whether the roster and the rollout are read too; they cannot exist before the first sync.
-    fn reads_host_records(&self) -> bool {
-        matches!(self.depth, Depth::HostRecords | Depth::Permitted) && self.own.state.is_some()
+    let mut scope = Scope::new(
+        Vec::new(),
+        names.iter().map(|name| hosts_path.path().join(name)).collect(),
+    );
+    if reads_records {
+        scope.subtrees.extend(unless_absent(&cluster, ROSTER_PATH));
+        scope.nodes.extend(unless_absent(&cluster, ROLLOUT_PATH));
     }
-
-    fn ask_hosts(&mut self, need: Need) -> ExchangeStep<ClusterReading> {
-        let hosts = self.own.names.len();
-        if hosts > HOSTS_MAX {
-            let limit = HOSTS_MAX;
-            return match need {
-                Need::Must | Need::Permitted => ExchangeStep::End(Err(Fault::TooManyHosts { hosts, limit })),
-                Need::May => self.end(),
-            };
-        }
-        self.own.names.sort();
-        self.step = ReadClusterStep::Hosts;
-        let mut scope = Scope::new(
-            Vec::new(),
-            self.own.names.iter().map(|name| self.host(name)).collect(),
-        );
-        if self.reads_host_records() {
-            scope.subtrees.extend(self.own.unless_absent(ROSTER_PATH));
-            scope.nodes.extend(self.own.unless_absent(ROLLOUT_PATH));
-        }
-        ExchangeStep::Observe(scope, need)
-    }
-
-    /// Takes the hosts; a host that disappeared between the two reads is not counted.
-    fn hosts_found(&mut self, live: &LiveTree, now: Duration) -> ExchangeStep<ClusterReading> {
-        let mut linked = Vec::new();
-        let mut followed = LinkCache::default();
-        for name in std::mem::take(&mut self.own.names) {
-            let path = self.host(&name);
-            let Some(node) = live.find(&path).map(|id| live.content(id)) else {
-                continue;
-            };
-            let name = printable(&name).into_owned();
-            if node.is_unread() {
-                self.own.denied.push(path.clone());
-                self.hosts.push(Host::new(name, RecordFault::Denied(path).into()));
-                continue;
-            }
-            let NodeData::Properties(properties) = decode(&node.data) else {
-                let fault = RecordFault::Damaged(path, "the data is not a JSON object".to_owned());
-                self.hosts.push(Host::new(name, fault.into()));
-                continue;
-            };
-
-            let version = properties.get("version").map(ClusterVersion::from_value);
-            // The key `version =>` is a property link: the version is in another znode, which `follow` reads.
-            let is_linked = version.is_none() && properties.get("version =>").is_some();
-            self.hosts.push(Host {
-                name,
-                version: Observed::Known(version),
-                error: properties.get("error").map(shown),
-                output: properties.get("error_tail").and_then(last_line),
-                repair_error: properties.get("repair_error").map(shown),
-                role: properties.get("role").map(shown),
-                state: properties.get("state").map(shown),
-                modified_ms: Some(node.mtime_ms),
-                reported: Some(node.mzxid),
-                registered: Some(node.czxid),
-            });
-            if is_linked {
-                linked.push((self.hosts.len() - 1, path.clone()));
-                followed.learn(path, properties);
-            }
-        }
-        if self.reads_host_records() {
-            self.own.take_host_records(live);
-        }
-        self.follow(followed, linked.into_iter().rev().collect(), now)
-    }
-
-    /// Follows the next host's link to its version (docs/reference/tree-format.md, "Links").
-    ///
-    /// Hosts choose where their links lead, so that all of them share one limit, and most lead to the same znode.
-    fn follow(
-        &mut self,
-        followed: LinkCache,
-        mut linked: Vec<(usize, ZnodePath)>,
-        now: Duration,
-    ) -> ExchangeStep<ClusterReading> {
-        let Some((place, path)) = linked.pop() else {
-            return self.end();
-        };
-        let lookup: LinkLookup = Box::new(move |known| links::property(path.as_str(), "version", known));
-        self.step = ReadClusterStep::Links(place, Box::new(FollowLinks::after(followed, lookup)), linked);
-        self.next(ZkReply::Nothing, now)
-    }
-
-    /// Returns the version that a host's link leads to.
-    ///
-    /// Hosts choose where their links lead, possibly to a secret, so a value other than the version of `/hosts` is not
-    /// shown.
-    fn linked(&self, value: &Value) -> ClusterVersion {
-        let version = ClusterVersion::from_value(value);
-        let wanted = self.own.hosts_node.as_ref().map(|node| &node.version);
-        match &version {
-            ClusterVersion::Stop | ClusterVersion::Paused => version,
-            _ if wanted == Some(&Ok(version.clone())) => version,
-            _ => ClusterVersion::Text(Text::from(MASK)),
-        }
-    }
-
-    fn host(&self, name: &str) -> ZnodePath {
-        self.hosts_path.path().join(name)
-    }
-
-    fn end(&mut self) -> ExchangeStep<ClusterReading> {
-        let own = std::mem::take(&mut self.own);
-        let hosts = std::mem::take(&mut self.hosts);
-        let configured = self.configured.clone();
-        ExchangeStep::End(Ok(ClusterReading {
-            other_hosts: configured.filter(|configured| *configured != self.hosts_path),
-            hosts_path: self.hosts_path.clone(),
-            hosts_node: own.hosts_node,
-            hosts,
-            state: own.state.unwrap_or(Observed::Known(StateNode::Absent)),
-            host_records: own.host_records,
-            history: own.history,
-            edits: own.edits,
-            own_names: own.own_names,
-            denied: own.denied,
-            is_state_gone: own.is_state_gone,
-            is_history_gone: own.is_history_gone,
+    let observed = if names.len() > HOSTS_MAX {
+        Err(session.error_of(Fault::TooManyHosts {
+            hosts: names.len(),
+            limit: HOSTS_MAX,
         }))
+    } else if depth == Depth::Permitted {
+        session.observe_permitted(&scope).await
+    } else {
+        session.observe(&scope).await
+    };
+    let live = match observed {
+        // The hosts of a stopped cluster are optional.
+        Err(_) if depth == Depth::Versions => return Ok(cluster),
+        observed => observed?,
+    };
+
+    // Hosts choose where their links lead, so all of them share one limit, and most lead to the same znode.
+    let mut cache = LinkCache::default();
+    let linked = take_hosts(&mut cluster, &names, &live, &mut cache);
+    if reads_records {
+        take_host_records(&mut cluster, &live);
     }
+    for (place, path) in linked {
+        cluster.hosts[place].version = linked_version(session, &mut cluster, &path, &mut cache).await?;
+    }
+    Ok(cluster)
+}
+
+/// Reads the cluster's own znodes in one request.
+async fn read_own_nodes<T: Transport>(
+    session: &T,
+    depth: Depth,
+    hosts_path: &HostsPath,
+) -> Result<OwnNodes, T::Error> {
+    let reads = own_reads(depth, hosts_path);
+    let request = ZkRequest::Read(reads.clone());
+    let found = match session.send(&request).await? {
+        ZkReply::Found(found) => found,
+        reply => return Err(refusal(session, &request, reply)),
+    };
+    debug_assert!(reads.len() == found.len(), "each read has an answer");
+
+    let mut own = OwnNodes {
+        cluster: ClusterReading {
+            hosts_path: hosts_path.clone(),
+            ..ClusterReading::never_synced()
+        },
+        names: Vec::new(),
+        roots: None,
+    };
+    for (read, found) in reads.iter().zip(found) {
+        let is_denied = matches!(found, Found::Refused(OpFault::NoAuth));
+        // Without the list, each record is requested.
+        if is_denied && read.path().as_str() == OWN_PATH {
+            continue;
+        }
+        if is_denied && depth == Depth::Permitted && own.leave_out(read.path()) {
+            continue;
+        }
+        own.take(read, found).map_err(|fault| session.error_of(fault))?;
+    }
+    Ok(own.finish())
+}
+
+/// Returns the first reads, in the order in which [`OwnNodes::take`] expects them.
+fn own_reads(depth: Depth, hosts_path: &HostsPath) -> Vec<Read> {
+    let mut reads = vec![
+        Read::Data(hosts_path.path().clone()),
+        Read::Children(hosts_path.path().clone()),
+        Read::Data(ZnodePath::fixed(STATE_PATH)),
+        Read::Data(ZnodePath::root()),
+        Read::Data(ZnodePath::fixed(ROOTS_PATH)),
+    ];
+    if depth == Depth::Versions {
+        // Only its existence matters.
+        reads.push(Read::Data(ZnodePath::fixed(HISTORY_PATH)));
+    } else {
+        reads.extend([HISTORY_PATH, EDITS_PATH].map(|ring| Read::Children(ZnodePath::fixed(ring))));
+    }
+    if matches!(depth, Depth::HostRecords | Depth::Permitted) {
+        // The list shows which other records need no request. It must follow the state.
+        reads.push(Read::Children(ZnodePath::fixed(OWN_PATH)));
+    }
+    reads
 }
 
 impl OwnNodes {
     /// Notes that a znode may not be read; returns whether a reading makes sense without it.
-    fn leave_out(&mut self, path: &ZnodePath, hosts: &HostsPath) -> bool {
-        let may_be_left_out = !path.is_root() && path != hosts.path();
-        if path.as_str() == STATE_PATH || (path.as_str() == ROOTS_PATH && self.known_state().is_some()) {
-            self.state = Some(RecordFault::Denied(path.clone()).into());
+    fn leave_out(&mut self, path: &ZnodePath) -> bool {
+        let cluster = &mut self.cluster;
+        let may_be_left_out = !path.is_root() && path != cluster.hosts_path.path();
+        if path.as_str() == STATE_PATH || (path.as_str() == ROOTS_PATH && cluster.state.state().is_some()) {
+            cluster.state = RecordFault::Denied(path.clone()).into();
         }
         if may_be_left_out {
-            self.denied.push(path.clone());
+            cluster.denied.push(path.clone());
         }
         may_be_left_out
     }
 
-    /// Returns the path of one of our records, unless the list of them shows that it does not exist.
-    fn unless_absent(&self, path: &'static str) -> Option<ZnodePath> {
-        let path = ZnodePath::fixed(path);
-        let names = self.own_names.as_ref();
-        let may_exist = names.is_none_or(|names| names.iter().any(|name| name == path.name()));
-        may_exist.then_some(path)
-    }
-
-    /// Takes the roster and the rollout.
-    fn take_host_records(&mut self, live: &LiveTree) {
-        self.host_records = Some(HostRecords::of(live));
-        for path in [ROSTER_PATH, ROLLOUT_PATH] {
-            if let Some(top) = live.find(&ZnodePath::fixed(path)) {
-                self.denied.extend(live.unread_from(top).map(|id| live.path(id)));
-            }
-        }
-    }
-
-    fn known_state(&self) -> Option<&ClusterState> {
-        self.state.as_ref()?.state()
-    }
-
     /// Stores the answer to one read of the cluster's own znodes.
-    fn take(&mut self, read: &Read, found: Found, hosts: &HostsPath) -> Result<(), Fault> {
+    fn take(&mut self, read: &Read, found: Found) -> Result<(), Fault> {
+        let cluster = &mut self.cluster;
         let path = read.path().as_str();
-        let is_hosts = read.path() == hosts.path();
+        let is_hosts = read.path() == cluster.hosts_path.path();
         let numbers =
             |names: &[String]| Some(names.iter().filter_map(|name| history::number(name)).collect());
 
@@ -336,22 +189,20 @@ impl OwnNodes {
             ("/", Found::Absent) => return Err(Fault::NoChroot),
             // Only the existence of the chroot's root matters, not whether it is readable.
             ("/", Found::Data(..) | Found::Refused(OpFault::NoAuth)) => {}
-            (HISTORY_PATH, Found::Absent) => self.is_history_gone = true,
+            (HISTORY_PATH, Found::Absent) => cluster.is_history_gone = true,
             (HISTORY_PATH, Found::Data(..)) | (_, Found::Absent) => {}
             (HISTORY_PATH, Found::Refused(OpFault::NoAuth)) if matches!(read, Read::Data(_)) => {}
-            (_, Found::Data(data, stat)) if is_hosts => {
-                self.hosts_node = Some(hosts_node(&data, &stat));
-            }
+            (_, Found::Data(data, stat)) if is_hosts => cluster.hosts_node = Some(hosts_node(&data, &stat)),
             (_, Found::Children(names)) if is_hosts => self.names = names,
             (STATE_PATH, Found::Data(data, stat)) => {
-                self.state = Some(StateReading::new(&data, stat.data_version(), Zxid(stat.czxid)));
+                cluster.state = StateReading::new(&data, stat.data_version(), Zxid(stat.czxid));
             }
             (ROOTS_PATH, Found::Data(data, stat)) => self.roots = Some((data, stat.data_version())),
-            (HISTORY_PATH, Found::Children(names)) => self.history = numbers(&names),
-            (EDITS_PATH, Found::Children(names)) => self.edits = numbers(&names),
+            (HISTORY_PATH, Found::Children(names)) => cluster.history = numbers(&names),
+            (EDITS_PATH, Found::Children(names)) => cluster.edits = numbers(&names),
             (OWN_PATH, Found::Children(mut names)) => {
                 names.sort();
-                self.own_names = Some(names);
+                cluster.own_names = Some(names);
             }
             // No sync depends on the history of edits, so it may be unreadable.
             (EDITS_PATH, Found::Refused(OpFault::NoAuth)) => {}
@@ -362,68 +213,142 @@ impl OwnNodes {
     }
 
     /// Assembles the state once everything was taken.
-    fn finish(&mut self) {
-        let roots = self.roots.take();
-        let is_absent = self.state.is_none();
-        self.is_state_gone = is_absent && (roots.is_some() || self.history.is_some());
-        let has_deployed = self.known_state().is_some_and(|state| state.commit.is_some());
-        self.is_history_gone &= has_deployed;
-        let roots = roots.as_ref().map(|(data, version)| (&data[..], *version));
-        self.state = self.state.take().map(|state| state.with_roots(roots));
+    fn finish(mut self) -> OwnNodes {
+        let has_leftovers = self.roots.is_some() || self.cluster.history.is_some();
+        self.cluster.is_state_gone = !has_state(&self.cluster) && has_leftovers;
+        let has_deployed = self
+            .cluster
+            .state
+            .state()
+            .is_some_and(|state| state.commit.is_some());
+        self.cluster.is_history_gone &= has_deployed;
+
+        let roots = self.roots.as_ref().map(|(data, version)| (&data[..], *version));
+        self.cluster.state = self.cluster.state.with_roots(roots);
+        self.names.sort();
+        self
     }
 }
 
-impl Exchange for ReadCluster {
-    type Output = ClusterReading;
+/// Returns whether the state's znode exists, even if it is unreadable.
+fn has_state(cluster: &ClusterReading) -> bool {
+    cluster.state != Observed::Known(StateNode::Absent)
+}
 
-    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ClusterReading> {
-        match (std::mem::replace(&mut self.step, ReadClusterStep::Begin), reply) {
-            (ReadClusterStep::Begin, ZkReply::Nothing) => {
-                self.step = ReadClusterStep::Own;
-                ExchangeStep::repeat(ZkRequest::Read(self.reads()))
-            }
-            (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
-            (ReadClusterStep::Hosts, ZkReply::Tree(live)) => self.hosts_found(&live, now),
-            // The hosts were optional (`Need::May`), so the reading ends without them.
-            (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
-            // A nested exchange resolves the linked version of the host at `place`. `Err` holds its next step
-            // while it is unfinished.
-            (ReadClusterStep::Links(place, mut link, linked), reply) => match link.next(reply, now).ended() {
-                Err(step) => {
-                    self.step = ReadClusterStep::Links(place, link, linked);
-                    step
-                }
-                Ok(answer) => {
-                    // A link to nowhere or to an unreadable znode must not fail the reading: `--force` passes such a host.
-                    self.hosts[place].version = match answer {
-                        Ok(Ok(value)) => Observed::Known(Some(self.linked(&value))),
-                        Err(Fault::Refused {
-                            path,
-                            cause: OpFault::NoAuth,
-                            ..
-                        }) => {
-                            let path = ZnodePath::spelled(&path);
-                            if !self.own.denied.contains(&path) {
-                                self.own.denied.push(path.clone());
-                            }
-                            RecordFault::Denied(path).into()
-                        }
-                        Ok(Err(_)) | Err(_) => Observed::Known(None),
-                    };
-                    self.follow(link.into_followed(), linked, now)
-                }
-            },
-            (_, ZkReply::Refused(_, cause)) => ExchangeStep::End(Err(Fault::refused(
-                "reading",
-                self.hosts_path.path().as_str(),
-                cause,
-            ))),
-            (_, reply) => ExchangeStep::End(Err(Fault::unexpected(
-                "reading",
-                self.hosts_path.path().as_str(),
-                &reply,
-            ))),
+/// Returns the path of one of our records, unless the list of them shows that it does not exist.
+fn unless_absent(cluster: &ClusterReading, path: &'static str) -> Option<ZnodePath> {
+    let path = ZnodePath::fixed(path);
+    let names = cluster.own_names.as_ref();
+    let may_exist = names.is_none_or(|names| names.iter().any(|name| name == path.name()));
+    may_exist.then_some(path)
+}
+
+/// Takes the hosts, and returns the index and the znode of each whose version is a link.
+///
+/// A host that disappeared between the two reads is not counted.
+fn take_hosts(
+    cluster: &mut ClusterReading,
+    names: &[String],
+    live: &LiveTree,
+    cache: &mut LinkCache,
+) -> Vec<(usize, ZnodePath)> {
+    let mut linked = Vec::new();
+    for name in names {
+        let path = cluster.hosts_path.path().join(name);
+        let Some(node) = live.find(&path).map(|id| live.content(id)) else {
+            continue;
+        };
+        let name = printable(name).into_owned();
+        if node.is_unread() {
+            cluster.denied.push(path.clone());
+            cluster
+                .hosts
+                .push(Host::new(name, RecordFault::Denied(path).into()));
+            continue;
         }
+        let NodeData::Properties(properties) = decode(&node.data) else {
+            let fault = RecordFault::Damaged(path, "the data is not a JSON object".to_owned());
+            cluster.hosts.push(Host::new(name, fault.into()));
+            continue;
+        };
+
+        let version = properties.get("version").map(ClusterVersion::from_value);
+        // The key `version =>` is a property link: the version is in another znode.
+        let is_linked = version.is_none() && properties.get("version =>").is_some();
+        cluster.hosts.push(Host {
+            name,
+            version: Observed::Known(version),
+            error: properties.get("error").map(shown),
+            output: properties.get("error_tail").and_then(last_line),
+            repair_error: properties.get("repair_error").map(shown),
+            role: properties.get("role").map(shown),
+            state: properties.get("state").map(shown),
+            modified_ms: Some(node.mtime_ms),
+            reported: Some(node.mzxid),
+            registered: Some(node.czxid),
+        });
+        if is_linked {
+            linked.push((cluster.hosts.len() - 1, path.clone()));
+            cache.known.learn(path, Some(properties));
+        }
+    }
+    linked
+}
+
+/// Takes the roster and the rollout.
+fn take_host_records(cluster: &mut ClusterReading, live: &LiveTree) {
+    cluster.host_records = Some(HostRecords::of(live));
+    for path in [ROSTER_PATH, ROLLOUT_PATH] {
+        if let Some(top) = live.find(&ZnodePath::fixed(path)) {
+            cluster
+                .denied
+                .extend(live.unread_from(top).map(|id| live.path(id)));
+        }
+    }
+}
+
+/// Follows a host's link to its version (docs/reference/tree-format.md, "Links").
+///
+/// A link to nowhere or to an unreadable znode must not fail the reading: `--force` passes such a host.
+async fn linked_version<T: Transport>(
+    session: &T,
+    cluster: &mut ClusterReading,
+    host: &ZnodePath,
+    cache: &mut LinkCache,
+) -> Result<Observed<Option<ClusterVersion>>, T::Error> {
+    loop {
+        let needed = match links::property(host.as_str(), "version", &cache.known) {
+            Ok(value) => return Ok(Observed::Known(Some(shown_version(cluster, &value)))),
+            Err(LinkError::Need(path)) => path,
+            Err(_) => return Ok(Observed::Known(None)),
+        };
+        match cache.read(session, needed.clone()).await? {
+            None => {}
+            Some(Fault::Refused {
+                cause: OpFault::NoAuth,
+                ..
+            }) => {
+                if !cluster.denied.contains(&needed) {
+                    cluster.denied.push(needed.clone());
+                }
+                return Ok(RecordFault::Denied(needed).into());
+            }
+            Some(_) => return Ok(Observed::Known(None)),
+        }
+    }
+}
+
+/// Returns the version that a host's link leads to.
+///
+/// Hosts choose where their links lead, possibly to a secret, so a value other than the version of `/hosts` is not
+/// shown.
+fn shown_version(cluster: &ClusterReading, value: &Value) -> ClusterVersion {
+    let version = ClusterVersion::from_value(value);
+    let wanted = cluster.hosts_node.as_ref().map(|node| &node.version);
+    match &version {
+        ClusterVersion::Stop | ClusterVersion::Paused => version,
+        _ if wanted == Some(&Ok(version.clone())) => version,
+        _ => ClusterVersion::Text(Text::from(MASK)),
     }
 }
 

@@ -9,139 +9,69 @@ use treekeeper_model::ZnodePath;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::lock_queue::Queue;
 
-use super::turn::Turn;
-use super::{Created, Exchange, ExchangeStep, Found, NewCandidate, Release, ZkReply};
-use crate::operation::LockHeld;
+use super::candidate::create_candidate;
+use super::turn::wait_for_turn;
+use super::{Transport, ZkReply, ZkRequest, refusal};
+use crate::operation::{LockHeld, OpFault};
 
-/// How long to wait for other clients and for the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LockTimeouts {
-    /// The timeout for the lock holder and the waiters ahead of us.
-    pub for_others: Duration,
-    /// The timeout for the reply to one request.
-    pub for_answers: Duration,
-}
-
-/// An exchange that acquires the lock. If the deadline passes first, it deletes our candidates and returns the holder.
-#[derive(Debug)]
-pub struct Acquire {
-    style: LockStyle,
-    owner: String,
-    /// The candidate id for each queue, in queue order.
-    ids: Vec<String>,
-    waiting: LockTimeouts,
-    deadline: Option<Duration>,
-    step: AcquireStep,
+/// The lock, or the part of it that was taken before another candidate was found ahead.
+#[derive(Debug, Default)]
+pub struct HeldLock {
     /// Our candidates, in the order in which they were created.
-    candidates: Vec<ZnodePath>,
-    since_ms: i64,
+    pub candidates: Vec<ZnodePath>,
+    /// When the first candidate was created, in milliseconds since 1970 by the server's clock.
+    pub since_ms: i64,
 }
 
-#[derive(Debug)]
-enum AcquireStep {
-    Creating(NewCandidate),
-    Queueing(Turn),
-    Releasing(Release, LockHeld),
-    Over,
-}
-
-impl Acquire {
-    /// Returns the exchange, not started yet.
+impl HeldLock {
+    /// Takes the lock, waiting up to `wait` for other clients. Returns `None` if the lock was acquired, else its
+    /// holder; our candidates are then deleted again.
     ///
     /// `owner` is the data of the candidates; `ids` are unique, one for each queue of the style.
-    pub fn new(style: LockStyle, owner: &str, ids: Vec<String>, waiting: LockTimeouts) -> Acquire {
+    ///
+    /// # Errors
+    /// NoAuth, a lost session, the request deadline. The candidates that exist are kept, so that they can be released.
+    pub async fn acquire<T: Transport>(
+        &mut self,
+        session: &T,
+        style: LockStyle,
+        owner: &str,
+        ids: &[String],
+        wait: Duration,
+    ) -> Result<Option<LockHeld>, T::Error> {
         debug_assert!(
             ids.len() >= Queue::of(style).len(),
             "each queue needs an id of its own"
         );
-        Acquire {
-            style,
-            owner: owner.to_owned(),
-            ids,
-            waiting,
-            deadline: None,
-            step: AcquireStep::Over,
-            candidates: Vec::new(),
-            since_ms: 0,
+        let deadline = session.now() + wait;
+        for (queue, id) in Queue::of(style).iter().zip(ids) {
+            let candidate = create_candidate(session, *queue, id, owner).await?;
+            if self.candidates.is_empty() {
+                self.since_ms = candidate.ctime_ms;
+            }
+            self.candidates.push(candidate.path.clone());
+
+            if let Some(held) = wait_for_turn(session, *queue, candidate, deadline, wait).await? {
+                // A candidate that can't be deleted now disappears with the session.
+                let _ = self.release(session).await;
+                return Ok(Some(held));
+            }
         }
+        Ok(None)
     }
 
-    /// Returns our candidates so far, however the exchange ends, so that they can be released.
-    pub fn candidates(&self) -> &[ZnodePath] {
-        &self.candidates
-    }
-
-    /// Returns when the first candidate was created, in milliseconds since 1970 by the server's clock.
-    pub fn since_ms(&self) -> i64 {
-        self.since_ms
-    }
-
-    /// Joins the next queue, or holds the lock if there is none left.
-    fn next_queue(&mut self, now: Duration) -> ExchangeStep<Option<LockHeld>> {
-        let place = self.candidates.len();
-        let Some((queue, id)) = Queue::of(self.style).get(place).zip(self.ids.get(place)) else {
-            self.step = AcquireStep::Over;
-            return ExchangeStep::End(Ok(None));
-        };
-        let id = id.clone();
-        let owner = self.owner.clone();
-        self.step = AcquireStep::Creating(NewCandidate::new(*queue, id, owner, self.waiting.for_answers));
-        self.next(ZkReply::Nothing, now)
-    }
-
-    fn made(&mut self, created: Created, now: Duration) -> ExchangeStep<Option<LockHeld>> {
-        let Created {
-            path: candidate,
-            ctime_ms: created_ms,
-            siblings,
-        } = created;
-        let queue = Queue::of(self.style)[self.candidates.len()];
-        if self.candidates.is_empty() {
-            self.since_ms = created_ms;
+    /// Deletes the candidates, the last one first; one that is already gone is fine.
+    ///
+    /// # Errors
+    /// A lost session or the request deadline: the server then deletes them with the session.
+    pub async fn release<T: Transport>(&mut self, session: &T) -> Result<(), T::Error> {
+        for candidate in std::mem::take(&mut self.candidates).into_iter().rev() {
+            let request = ZkRequest::Delete(candidate);
+            match session.send(&request).await? {
+                ZkReply::Done | ZkReply::Refused(_, OpFault::NoNode) => {}
+                reply => return Err(refusal(session, &request, reply)),
+            }
         }
-        let deadline = self.deadline.unwrap_or(now);
-        self.step = AcquireStep::Queueing(
-            Turn::new(queue, &candidate, deadline, self.waiting.for_others).joined(created_ms, now),
-        );
-        self.candidates.push(candidate);
-        let listed = siblings.map(|names| ZkReply::Found(vec![Found::Children(names)]));
-        self.next(listed.unwrap_or(ZkReply::Nothing), now)
-    }
-
-    fn waited(&mut self, held: Option<LockHeld>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
-        let Some(held) = held else {
-            return self.next_queue(now);
-        };
-        let candidates = std::mem::take(&mut self.candidates);
-        self.step = AcquireStep::Releasing(Release::best_effort(candidates), held);
-        self.next(ZkReply::Nothing, now)
-    }
-}
-
-impl Exchange for Acquire {
-    type Output = Option<LockHeld>;
-
-    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
-        if self.deadline.is_none() {
-            self.deadline = Some(now + self.waiting.for_others);
-            return self.next_queue(now);
-        }
-        match &mut self.step {
-            AcquireStep::Over => ExchangeStep::End(Ok(None)),
-            AcquireStep::Creating(candidate) => match candidate.next(reply, now).ended() {
-                Err(step) => step,
-                Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
-                Ok(Ok(created)) => self.made(created, now),
-            },
-            AcquireStep::Queueing(turn) => match turn.next(reply, now).ended() {
-                Err(step) => step,
-                Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
-                Ok(Ok(held)) => self.waited(held, now),
-            },
-            AcquireStep::Releasing(release, held) => match release.next(reply, now).ended() {
-                Err(step) => step,
-                Ok(_) => ExchangeStep::End(Ok(Some(held.clone()))),
-            },
-        }
+        Ok(())
     }
 }

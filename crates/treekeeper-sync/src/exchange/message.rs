@@ -2,9 +2,7 @@
 //!
 //! Only the part of ZooKeeper's protocol that exchanges need; the wire format belongs to the client.
 
-use std::time::Duration;
-
-use treekeeper_model::{DataVersion, LiveTree, SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::{DataVersion, SharedBytes, ZnodePath, Zxid};
 
 use super::Multi;
 use crate::operation::OpFault;
@@ -114,17 +112,6 @@ impl NewNode {
     }
 }
 
-/// The retry policy of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Delivery {
-    /// Again after each broken connection, until the request deadline.
-    Repeat,
-    /// Like `Repeat`, but any failure is reported as `ZkReply::Lost` and the exchange continues.
-    Try,
-    /// Once; no reply is awaited after this time of the exchange's clock.
-    Once { deadline: Duration },
-}
-
 /// A znode's Stat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stat {
@@ -169,11 +156,9 @@ pub struct Created {
     pub siblings: Option<Vec<String>>,
 }
 
-/// The result of a step.
+/// The server's reply to a request.
 #[derive(Debug)]
 pub enum ZkReply {
-    /// The exchange starts, or a wait is over.
-    Nothing,
     /// Answers `ZkRequest::Read` with a result for each read, in order.
     Found(Vec<Found>),
     /// Answers `ZkRequest::Stat` and `ZkRequest::Set`; `None` if the znode does not exist. The number is our session id.
@@ -186,11 +171,8 @@ pub enum ZkReply {
     Applied(Option<Zxid>),
     /// The server definitely refused the request; for a transaction, with the index of the failed operation, if known.
     Refused(Option<usize>, OpFault),
-    /// With `Delivery::Once`, the outcome is unknown and the session may be alive. With `Delivery::Try` and
-    /// `Need::May`, the request failed.
+    /// The outcome of a request that was sent once is unknown; the session may be alive.
     Lost(String),
-    /// Answers `Step::Observe`.
-    Tree(Box<LiveTree>),
 }
 
 impl Stat {

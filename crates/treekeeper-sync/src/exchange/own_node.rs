@@ -3,8 +3,8 @@
 use treekeeper_model::ZnodePath;
 use treekeeper_model::cluster::OWN_PATH;
 
-use super::client::{Client, ReadNode, creation, refusal};
-use super::{Fault, Kind, Mode, NewNode, ZkReply, ZkRequest};
+use super::client::{Client, ReadNode, creation};
+use super::{Fault, Kind, Mode, NewNode, ZkReply, ZkRequest, refusal};
 use crate::operation::OpFault;
 
 /// The most attempts of an update while other clients write the same znode.

@@ -5,13 +5,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::{DataVersion, LiveNode, SharedBytes, Tree, ZnodePath, Zxid};
+use treekeeper_model::lock_queue::Queue;
+use treekeeper_model::{DataVersion, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath, Zxid};
 use treekeeper_plan::{Change, Plan};
 
+use super::candidate::create_candidate;
 use super::guesses_for_tests::Guesses;
 use super::*;
-use crate::operation::{CommitAnswer, Commitment, Op, OpFault, Transaction};
+use crate::operation::{CommitAnswer, Commitment, Depth, Op, OpFault, Scope, Transaction};
 
 /// Returns the message of the assertion that this breaks.
 fn broken(work: impl FnOnce()) -> String {
@@ -79,6 +82,54 @@ fn id() -> String {
 }
 
 const SECOND: Duration = Duration::from_secs(1);
+
+/// A server whose replies break the protocol: it misnames a new znode, and answers no read.
+struct BrokenServer;
+
+impl Transport for BrokenServer {
+    type Error = String;
+
+    fn now(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn deadline(&self) -> Duration {
+        SECOND
+    }
+
+    fn error_of(&self, fault: Fault) -> String {
+        format!("{fault:?}")
+    }
+
+    async fn send(&self, _: &ZkRequest) -> Result<ZkReply, String> {
+        Ok(ZkReply::Found(Vec::new()))
+    }
+
+    async fn send_until(&self, _: &ZkRequest, _: Duration) -> Result<ZkReply, String> {
+        Ok(ZkReply::Created(Created {
+            path: path("/ZktoolsLocks/,hosts/other"),
+            ctime_ms: 0,
+            siblings: None,
+        }))
+    }
+
+    async fn observe(&self, _: &Scope) -> Result<LiveTree, String> {
+        Ok(Tree::new(LiveNode::unread()))
+    }
+
+    async fn observe_permitted(&self, scope: &Scope) -> Result<LiveTree, String> {
+        self.observe(scope).await
+    }
+
+    async fn wait(&self, _: Duration, _: Option<&str>) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// Returns the message of the assertion that this exchange breaks.
+fn broken_by(exchange: impl Future) -> String {
+    broken(|| drop(exchange.now_or_never()))
+}
 
 #[test]
 fn commitment_asserts_ordering_completeness_and_fencing() {
@@ -211,37 +262,17 @@ fn exchanges_panic_when_their_preconditions_are_violated() {
             1,
         ))
     };
-    let waiting = LockTimeouts {
-        for_others: SECOND,
-        for_answers: SECOND,
-    };
+
     let said = [
         broken(|| drop(Multi::planned(small(), 0))),
         broken(|| {
             let unfenced = Commitment::unfenced(plan(Vec::new()), vec![transaction(0..0, 0)], 1);
             drop(Multi::planned(Arc::new(unfenced), 0));
         }),
-        broken(|| drop(Barrier::new(&[], SECOND))),
-        broken(|| drop(Acquire::new(LockStyle::Both, "me", vec![id()], waiting))),
-        broken(|| {
-            drop(NewCandidate::new(
-                treekeeper_model::lock_queue::Queue::Zktools,
-                "1".to_owned(),
-                String::new(),
-                SECOND,
-            ))
-        }),
-        broken(|| {
-            let queue = treekeeper_model::lock_queue::Queue::Zktools;
-            let mut candidate = NewCandidate::new(queue, id(), String::new(), SECOND);
-            candidate.next(ZkReply::Nothing, SECOND);
-            let created = Created {
-                path: path("/ZktoolsLocks/,hosts/other"),
-                ctime_ms: 0,
-                siblings: None,
-            };
-            candidate.next(ZkReply::Created(created), SECOND);
-        }),
+        broken_by(barrier(&BrokenServer, &[])),
+        broken_by(HeldLock::default().acquire(&BrokenServer, LockStyle::Both, "me", &[id()], SECOND)),
+        broken_by(create_candidate(&BrokenServer, Queue::Zktools, "1", "")),
+        broken_by(create_candidate(&BrokenServer, Queue::Zktools, &id(), "")),
         broken(|| {
             Pipeline::new(small()).record_reply(ZkReply::Done);
         }),
@@ -258,11 +289,11 @@ fn exchanges_panic_when_their_preconditions_are_violated() {
             pipeline.record_reply(ZkReply::Applied(Some(Zxid(8))));
         }),
         broken(|| drop(ZnodePath::fixed("no path"))),
-        broken(|| {
-            let mut cluster = ReadCluster::new(crate::operation::Depth::Versions);
-            cluster.next(ZkReply::Nothing, SECOND);
-            cluster.next(ZkReply::Found(Vec::new()), SECOND);
-        }),
+        broken_by(read_cluster(
+            &BrokenServer,
+            Depth::Versions,
+            &ConfiguredHosts::default(),
+        )),
     ];
     insta::assert_snapshot!(said.join("\n"), @"
     a commitment has this transaction
@@ -281,7 +312,7 @@ fn exchanges_panic_when_their_preconditions_are_violated() {
 
 #[test]
 fn reader_panics_on_pending_reads_or_inconsistent_guesses() {
-    let scope = crate::operation::Scope::new(vec![path("/a")], Vec::new());
+    let scope = Scope::new(vec![path("/a")], Vec::new());
     let reader = || {
         let tree = Tree::new(LiveNode::unread());
         TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default())

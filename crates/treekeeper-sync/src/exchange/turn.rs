@@ -3,130 +3,91 @@
 use std::time::Duration;
 
 use treekeeper_model::ZnodePath;
-use treekeeper_model::lock_queue::Queue;
+use treekeeper_model::lock_queue::{Contender, Queue};
 
-use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest, contender, unread_contender};
+use super::transport::read_one;
+use super::{Created, Fault, Found, Read, Transport, ZkReply, ZkRequest, contender, unread_contender};
 use crate::operation::{LockHeld, OpFault};
 
 /// While waiting, the queue is read this often even if no watch fires (a watch is a hint).
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// An exchange that waits for our turn, and returns the lock holder if the deadline passes first.
-#[derive(Debug)]
-pub(crate) struct Turn {
+/// Waits until the new candidate `ours` is first, and returns the lock holder if the deadline passes before that.
+///
+/// `deadline` is `wait` after the lock was first requested.
+pub(super) async fn wait_for_turn<T: Transport>(
+    session: &T,
     queue: Queue,
-    ours: String,
-    /// The deadline, by the exchange's clock.
+    mut ours: Created,
     deadline: Duration,
-    /// The total wait.
     wait: Duration,
-    /// The first in the queue, while its data is being read.
-    holder: Option<String>,
-    is_listing: bool,
-    /// When our candidate was created, in milliseconds since 1970 by the server's clock and by the exchange's.
-    joined: (i64, Duration),
-}
-
-impl Turn {
-    /// Returns the wait of the candidate `ours` until `deadline`, `wait` after the lock was first requested.
-    pub fn new(queue: Queue, ours: &ZnodePath, deadline: Duration, wait: Duration) -> Turn {
-        Turn {
-            queue,
-            ours: ours.name().to_owned(),
-            deadline,
-            wait,
-            holder: None,
-            // The list may come with the candidate.
-            is_listing: true,
-            joined: (0, Duration::ZERO),
+) -> Result<Option<LockHeld>, T::Error> {
+    let directory = queue.directory();
+    let joined = session.now();
+    let first = loop {
+        // The first list may have come with the candidate.
+        let names = match ours.siblings.take() {
+            Some(names) => names,
+            None => list_queue(session, directory).await?,
+        };
+        let names = queue.sorted(names);
+        let Some(place) = names.iter().position(|name| name == ours.path.name()) else {
+            let path = ours.path.as_str().to_owned();
+            return Err(session.error_of(Fault::CandidateGone { path }));
+        };
+        if place == 0 {
+            return Ok(None);
         }
-    }
 
-    /// Adds when our candidate was created, by both clocks: the holder's age is by the server's.
-    pub fn joined(mut self, created_ms: i64, now: Duration) -> Turn {
-        self.joined = (created_ms, now);
-        self
-    }
-
-    /// Returns how long a candidate has been there.
-    fn age(&self, created_ms: i64, now: Duration) -> Duration {
-        let (joined_ms, joined) = self.joined;
-        let before_ours = joined_ms.saturating_sub(created_ms);
-        let before_ours = Duration::from_millis(u64::try_from(before_ours).unwrap_or(0));
-        before_ours.saturating_add(now.saturating_sub(joined))
-    }
-
-    fn list(&mut self) -> ExchangeStep<Option<LockHeld>> {
-        self.is_listing = true;
-        ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
-            self.queue.directory(),
-        ))]))
-    }
-
-    fn listed(&mut self, names: Vec<String>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
-        self.is_listing = false;
-        let directory = self.queue.directory();
-        let mut names = self.queue.sorted(names);
-        let Some(place) = names.iter().position(|name| *name == self.ours) else {
-            return ExchangeStep::End(Err(Fault::CandidateGone {
-                path: format!("{directory}/{}", self.ours),
-            }));
-        };
-        let Some(before) = place.checked_sub(1) else {
-            return ExchangeStep::End(Ok(None));
-        };
-        let left = self.deadline.saturating_sub(now);
+        let left = deadline.saturating_sub(session.now());
         if left.is_zero() {
-            let path = ZnodePath::fixed(directory).join(&names[0]);
-            self.holder = Some(path.as_str().to_owned());
-            return ExchangeStep::repeat(ZkRequest::Read(vec![Read::Data(path)]));
+            break ZnodePath::fixed(directory).join(&names[0]);
         }
         // Watch the candidate right before ours: watching the first would wake all waiters at once.
-        ExchangeStep::Wait {
-            at_most: left.min(POLL_INTERVAL),
-            watched: Some(format!("{directory}/{}", names.swap_remove(before))),
-        }
-    }
+        let before = format!("{directory}/{}", names[place - 1]);
+        session.wait(left.min(POLL_INTERVAL), Some(&before)).await?;
+    };
 
-    fn held(&self, found: Option<Found>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
-        let path = self.holder.clone().unwrap_or_default();
-        let holder = match found {
-            Some(Found::Data(data, stat)) => Some(contender(self.queue, path, &data, &stat)),
-            Some(Found::Absent) => None,
-            Some(Found::Refused(OpFault::NoAuth)) => Some(unread_contender(self.queue, path, None)),
-            Some(Found::Refused(cause)) => {
-                return ExchangeStep::End(Err(Fault::refused("reading", path, cause)));
-            }
-            other => return ExchangeStep::End(Err(Fault::unexpected("reading", path, &other))),
-        };
-        ExchangeStep::End(Ok(Some(LockHeld {
-            held_for: holder
-                .as_ref()
-                .and_then(|holder| holder.stat.known().ok())
-                .map_or(Duration::ZERO, |stat| self.age(stat.created_ms, now)),
-            holder,
-            waited: self.wait,
-        })))
+    // Only the server's clock knows how much earlier than our candidate the holder was created.
+    let holder = read_holder(session, queue, first).await?;
+    let mut held_for = Duration::ZERO;
+    if let Some(stat) = holder.as_ref().and_then(|holder| holder.stat.known().ok()) {
+        let before_ours = ours.ctime_ms.saturating_sub(stat.created_ms);
+        let before_ours = Duration::from_millis(u64::try_from(before_ours).unwrap_or(0));
+        held_for = before_ours.saturating_add(session.now().saturating_sub(joined));
     }
+    Ok(Some(LockHeld {
+        holder,
+        held_for,
+        waited: wait,
+    }))
 }
 
-impl Exchange for Turn {
-    type Output = Option<LockHeld>;
+/// Lists a queue, which must exist.
+async fn list_queue<T: Transport>(session: &T, directory: &'static str) -> Result<Vec<String>, T::Error> {
+    let request = ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(directory))]);
+    let fault = match session.send(&request).await? {
+        ZkReply::Found(mut found) => match found.pop() {
+            Some(Found::Children(names)) => return Ok(names),
+            Some(Found::Refused(cause)) => Fault::refused("listing", directory, cause),
+            other => Fault::unexpected("listing", directory, &other),
+        },
+        reply => Fault::unexpected("waiting in", directory, &reply),
+    };
+    Err(session.error_of(fault))
+}
 
-    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
-        let directory = self.queue.directory();
-        match reply {
-            ZkReply::Nothing => self.list(),
-            ZkReply::Found(found) if self.is_listing => match found.into_iter().next() {
-                Some(Found::Children(names)) => self.listed(names, now),
-                Some(Found::Refused(cause)) => {
-                    ExchangeStep::End(Err(Fault::refused("listing", directory, cause)))
-                }
-                other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
-            },
-            ZkReply::Found(found) => self.held(found.into_iter().next(), now),
-            ZkReply::Refused(_, cause) if !self.is_listing => self.held(Some(Found::Refused(cause)), now),
-            reply => ExchangeStep::End(Err(Fault::unexpected("waiting in", directory, &reply))),
-        }
+/// Reads the first candidate of a queue; `None` if it is gone.
+async fn read_holder<T: Transport>(
+    session: &T,
+    queue: Queue,
+    candidate: ZnodePath,
+) -> Result<Option<Contender>, T::Error> {
+    let path = candidate.as_str().to_owned();
+    match read_one(session, Read::Data(candidate)).await? {
+        Found::Data(data, stat) => Ok(Some(contender(queue, path, &data, &stat))),
+        Found::Refused(OpFault::NoAuth) => Ok(Some(unread_contender(queue, path, None))),
+        Found::Refused(cause) => Err(session.error_of(Fault::refused("reading", path, cause))),
+        Found::Absent | Found::Children(_) => Ok(None),
     }
 }

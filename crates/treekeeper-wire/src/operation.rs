@@ -6,7 +6,7 @@ use crate::message::{Create, CreateMode, CreateReply, Reads, Request, Watches, W
 
 /// A known operation, with its opcode.
 #[allow(missing_docs, reason = "the names are those of ZooKeeper's documentation")]
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::FromRepr)]
 #[repr(i32)]
 pub enum Operation {
     Create = 1,
@@ -42,45 +42,10 @@ pub enum Operation {
     CloseSession = -11,
 }
 
-/// Every operation, for [`Operation::from_code`].
-const ALL: [Operation; 31] = [
-    Operation::Create,
-    Operation::Delete,
-    Operation::Exists,
-    Operation::GetData,
-    Operation::SetData,
-    Operation::GetAcl,
-    Operation::SetAcl,
-    Operation::GetChildren,
-    Operation::Sync,
-    Operation::Ping,
-    Operation::GetChildren2,
-    Operation::Check,
-    Operation::Multi,
-    Operation::Create2,
-    Operation::Reconfig,
-    Operation::CheckWatches,
-    Operation::RemoveWatches,
-    Operation::CreateContainer,
-    Operation::DeleteContainer,
-    Operation::CreateTtl,
-    Operation::MultiRead,
-    Operation::Auth,
-    Operation::SetWatches,
-    Operation::Sasl,
-    Operation::GetEphemerals,
-    Operation::GetAllChildrenNumber,
-    Operation::SetWatches2,
-    Operation::AddWatch,
-    Operation::WhoAmI,
-    Operation::CreateSession,
-    Operation::CloseSession,
-];
-
 impl Operation {
     /// Returns the operation of a number, if there is one.
     pub fn from_code(code: i32) -> Option<Operation> {
-        ALL.into_iter().find(|operation| operation.code() == code)
+        Operation::from_repr(code)
     }
 
     /// Returns the number on the wire.

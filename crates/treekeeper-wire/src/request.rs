@@ -245,22 +245,13 @@ fn set_watches(operation: Operation, reader: &mut Reader<'_>) -> Result<Request,
 
 fn add_watch(reader: &mut Reader<'_>) -> Result<Request, Malformed> {
     let path = reader.text_not_null()?;
-    let mode = match reader.int()? {
-        0 => AddWatchMode::Persistent,
-        1 => AddWatchMode::PersistentRecursive,
-        _ => return Err(Malformed::Number),
-    };
+    let mode = AddWatchMode::from_repr(reader.int()?).ok_or(Malformed::Number)?;
     Ok(Request::AddWatch { path, mode })
 }
 
 fn watches_of_kind(operation: Operation, reader: &mut Reader<'_>) -> Result<Request, Malformed> {
     let path = reader.text_not_null()?;
-    let kind = match reader.int()? {
-        1 => WatchKind::Children,
-        2 => WatchKind::Data,
-        3 => WatchKind::Any,
-        _ => return Err(Malformed::Number),
-    };
+    let kind = WatchKind::from_repr(reader.int()?).ok_or(Malformed::Number)?;
     Ok(match operation {
         Operation::RemoveWatches => Request::RemoveWatches { path, kind },
         _ => Request::CheckWatches { path, kind },

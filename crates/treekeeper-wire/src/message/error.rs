@@ -1,7 +1,8 @@
 //! The error codes of the wire.
 
 /// Why a request, or an operation of a multi, was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::FromRepr, thiserror::Error)]
+#[repr(i32)]
 pub enum ErrorCode {
     /// Another operation of the multi failed.
     #[error("runtime inconsistency")]
@@ -98,45 +99,10 @@ pub enum ErrorCode {
     Throttled = -127,
 }
 
-/// Every code of Apache ZooKeeper 3.9.
-const ALL: [ErrorCode; 31] = [
-    ErrorCode::RuntimeInconsistency,
-    ErrorCode::MarshallingError,
-    ErrorCode::Unimplemented,
-    ErrorCode::BadArguments,
-    ErrorCode::NoNode,
-    ErrorCode::NoAuth,
-    ErrorCode::BadVersion,
-    ErrorCode::NoChildrenForEphemerals,
-    ErrorCode::NodeExists,
-    ErrorCode::NotEmpty,
-    ErrorCode::SessionExpired,
-    ErrorCode::InvalidAcl,
-    ErrorCode::AuthFailed,
-    ErrorCode::NoWatcher,
-    ErrorCode::ReconfigDisabled,
-    ErrorCode::SystemError,
-    ErrorCode::DataInconsistency,
-    ErrorCode::ConnectionLoss,
-    ErrorCode::OperationTimeout,
-    ErrorCode::UnknownSession,
-    ErrorCode::NewConfigNoQuorum,
-    ErrorCode::ReconfigInProgress,
-    ErrorCode::ApiError,
-    ErrorCode::InvalidCallback,
-    ErrorCode::SessionMoved,
-    ErrorCode::NotReadOnly,
-    ErrorCode::EphemeralOnLocalSession,
-    ErrorCode::RequestTimeout,
-    ErrorCode::AuthRequired,
-    ErrorCode::QuotaExceeded,
-    ErrorCode::Throttled,
-];
-
 impl ErrorCode {
     /// Returns the error with this number on the wire.
     pub fn from_code(code: i32) -> Option<ErrorCode> {
-        ALL.into_iter().find(|error| error.code() == code)
+        ErrorCode::from_repr(code)
     }
 
     /// Returns the number on the wire.

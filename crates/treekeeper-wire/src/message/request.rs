@@ -167,7 +167,8 @@ pub enum Reads {
 }
 
 /// The scope of a persistent watch: one node, or its whole subtree.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
+#[repr(i32)]
 pub enum AddWatchMode {
     /// The node, and the creation and deletion of its children.
     Persistent = 0,
@@ -176,7 +177,8 @@ pub enum AddWatchMode {
 }
 
 /// Kinds of watches, as `removeWatches` names them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
+#[repr(i32)]
 pub enum WatchKind {
     Children = 1,
     /// On data or existence.

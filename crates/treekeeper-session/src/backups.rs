@@ -43,8 +43,7 @@ pub async fn list_backups(session: &Session) -> Result<Option<BTreeSet<PartName>
 }
 
 async fn list_store(session: &Session) -> Result<Store, ZkError> {
-    let list = || session.client.get_children(BACKUPS_PATH);
-    match session.repeat("listing", BACKUPS_PATH, list).await {
+    match session.list(BACKUPS_PATH).await {
         Err(ZkError::NoNode(_)) => Ok(Store::default()),
         names => Ok(Store::of_names(Some(&names?))),
     }
@@ -168,9 +167,7 @@ impl Session {
 
     /// Returns the data of a backup part, provided that it is unmodified since its creation.
     pub(super) async fn part(&self, name: PartName) -> Result<Vec<u8>, BackupFault> {
-        let path = name.path();
-        let read = || self.client.get_data(path.as_str());
-        match self.repeat("reading", path.as_str(), read).await {
+        match self.read_data(name.path().as_str()).await {
             Ok((data, _)) if data.len() != name.bytes => Err(BackupFault::Damaged(name.number)),
             Ok((data, stat)) if stat.version == 0 => Ok(data),
             Ok(_) | Err(ZkError::NoNode(_)) => Err(BackupFault::Damaged(name.number)),

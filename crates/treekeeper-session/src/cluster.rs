@@ -62,8 +62,6 @@ pub async fn synced_layers(session: &Session) -> Result<Option<String>, ZkError>
 /// Reads the state alone, which needs no permission on `/hosts`.
 async fn state_below(session: &Session, chroot: &str) -> Result<StateReading, ZkError> {
     let path = format!("{chroot}{STATE_PATH}");
-    let (data, _) = session
-        .repeat("reading", &path, || session.client.get_data(&path))
-        .await?;
+    let (data, _) = session.read_data(&path).await?;
     Ok(StateReading::new(&data, DataVersion(0), Zxid(0)))
 }

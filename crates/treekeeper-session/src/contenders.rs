@@ -36,16 +36,7 @@ pub enum CandidateRemoval {
 pub async fn contenders(session: &Session, style: LockStyle) -> Result<Vec<Contender>, ZkError> {
     let mut found = Vec::new();
     for queue in Queue::of(style) {
-        let directory = queue.directory();
-        let names = match session
-            .repeat("listing", directory, || session.client.get_children(directory))
-            .await
-        {
-            Ok(names) => names,
-            Err(ZkError::NoNode(_)) if exists(session, "/").await? => continue,
-            Err(ZkError::NoNode(_)) => return Err(ZkError::NoChroot(session.chroot().to_owned())),
-            Err(error) => return Err(error),
-        };
+        let names = session.list_if_present(queue.directory()).await?;
         for name in queue.sorted(names) {
             found.extend(contender(session, *queue, &name).await?);
         }
@@ -60,7 +51,7 @@ pub async fn contenders(session: &Session, style: LockStyle) -> Result<Vec<Conte
 pub async fn lock_nodes(session: &Session) -> Result<Vec<Queue>, ZkError> {
     let mut found = Vec::new();
     for queue in Queue::of(LockStyle::Both) {
-        if exists(session, queue.directory()).await? {
+        if session.presence(queue.directory()).await? != Presence::Absent {
             found.push(*queue);
         }
     }
@@ -70,8 +61,7 @@ pub async fn lock_nodes(session: &Session) -> Result<Vec<Queue>, ZkError> {
 /// Returns the candidate of this name, or `None` if it is gone.
 async fn contender(session: &Session, queue: Queue, name: &str) -> Result<Option<Contender>, ZkError> {
     let path = format!("{}/{name}", queue.directory());
-    let read = || session.client.get_data(&path);
-    match session.repeat("reading", &path, read).await {
+    match session.read_data(&path).await {
         Ok((data, stat)) => Ok(Some(exchange::contender(
             queue,
             path.clone(),
@@ -89,11 +79,6 @@ async fn contender(session: &Session, queue: Queue, name: &str) -> Result<Option
         }),
         Err(error) => Err(error),
     }
-}
-
-/// Returns whether the node exists.
-async fn exists(session: &Session, path: &str) -> Result<bool, ZkError> {
-    Ok(session.presence(path).await? != Presence::Absent)
 }
 
 /// Removes one candidate, if it is still the one that was read.

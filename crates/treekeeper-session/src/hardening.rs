@@ -156,14 +156,13 @@ pub async fn harden(session: &Session, changes: &[(&OwnZnode, Acl)]) -> Result<(
 async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<(), ZkError> {
     let path = znode.path.as_str();
     let acl = wire_acl(&session.ruled_acl(acl));
-    let read = || session.repeat("reading", path, || session.client.get_data(path));
 
     // Backups of format 1 store the original znode's ACL as the ACL of the copy. Hardening would lose it, so
     // the copy is rewritten with that ACL in its data.
     if let (HardeningArea::Copies, Some(saved), Some(name)) =
         (znode.area, &znode.acl, PartName::parse(znode.path.name()))
     {
-        let (data, stat) = read().await?;
+        let (data, stat) = session.read_data(path).await?;
         let is_intact = stat.version == 0 && data.len() == name.bytes;
         if is_intact && let Some(DataPart { acl: None, bytes }) = DataPart::parse(&data) {
             let data = DataPart::encode(saved, bytes);
@@ -184,7 +183,7 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
     match session.repeat("setting the ACL of", path, set).await {
         // The znode was created by an agent that could not name the syncers in its ACL.
         Err(ZkError::Denied { .. }) if znode.is_entry_of_an_agent() => {
-            let (data, stat) = read().await?;
+            let (data, stat) = session.read_data(path).await?;
             replace(session, path, stat.version, path, &data, &acl).await
         }
         set => set,

@@ -5,7 +5,6 @@ use treekeeper_model::history::{EDITS_PATH, Entry, HISTORY_PATH, HistoryRecord, 
 use treekeeper_model::{Observed, RecordFault, Zxid};
 use treekeeper_zookeeper::Stat;
 
-use super::session::Presence;
 use super::{Session, ZkError};
 
 /// Reads in flight at once.
@@ -28,17 +27,9 @@ pub async fn read_edits(session: &Session) -> Result<Observed<Vec<HistoryRecord>
 }
 
 async fn read_ring(session: &Session, ring: &str) -> Result<Observed<Vec<HistoryRecord>>, ZkError> {
-    let list = || session.client.get_children(ring);
-    let names = match session.repeat("listing", ring, list).await {
-        Ok(names) => names,
-        Err(ZkError::NoNode(_)) => {
-            return match session.presence("/").await? {
-                Presence::Absent => Err(ZkError::NoChroot(session.chroot().to_owned())),
-                Presence::Unreadable | Presence::Present(_) => Ok(Observed::Known(Vec::new())),
-            };
-        }
+    let names = match session.list_if_present(ring).await {
         Err(ZkError::Denied { .. }) => return Ok(RecordFault::denied(ring).into()),
-        Err(error) => return Err(error),
+        names => names?,
     };
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| number(name)).collect();
     numbers.sort_unstable();
@@ -55,8 +46,7 @@ async fn read_ring(session: &Session, ring: &str) -> Result<Observed<Vec<History
 /// Reads one entry; `None` if it was dropped since it was listed.
 async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option<HistoryRecord>, ZkError> {
     let path = format!("{ring}/{}", treekeeper_model::history::name(number));
-    let read = || session.client.get_data(&path);
-    match session.repeat("reading", &path, read).await {
+    match session.read_data(&path).await {
         Ok((data, Stat { ctime, czxid, .. })) => Ok(Some(HistoryRecord {
             number,
             zxid: Zxid(czxid),

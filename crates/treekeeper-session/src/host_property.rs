@@ -25,9 +25,7 @@ pub async fn change_host_property(
 ) -> Result<(), ZkError> {
     let text = path.as_str();
     for _ in 0..TRIES_MAX {
-        let (data, stat) = session
-            .repeat("reading", text, || session.client.get_data(text))
-            .await?;
+        let (data, stat) = session.read_data(text).await?;
         let mut properties = decode_verbatim(&data).into_properties();
         for (key, value) in changes {
             properties.set(key.clone(), value.clone());

@@ -52,8 +52,8 @@ async fn read_store(session: &Session, paths: &[ZnodePath]) -> Result<Result<Acl
         return Ok(Ok(AclStore::default()));
     }
 
-    let index = session.repeat("reading", ACLS_PATH, || session.client.get_data(ACLS_PATH));
-    let names = session.repeat("listing", ACLS_PATH, || session.client.get_children(ACLS_PATH));
+    let index = session.read_data(ACLS_PATH);
+    let names = session.list(ACLS_PATH);
     let ((data, stat), names) = match tokio::try_join!(index, names) {
         Ok(read) => read,
         Err(ZkError::NoNode(_)) => return Ok(Ok(AclStore::default())),
@@ -66,16 +66,12 @@ async fn read_store(session: &Session, paths: &[ZnodePath]) -> Result<Result<Acl
     store.parts = names.iter().filter_map(|name| PartName::parse(name)).collect();
 
     // The ACL in a part that is denied, missing or modified stays unknown.
-    let read = async |name: PartName| {
-        let path = part_path(name);
-        let request = || session.client.get_data(path.as_str());
-        match session.repeat("reading", path.as_str(), request).await {
-            Ok((data, stat)) if stat.version == 0 => {
-                Ok(DataPart::parse(&data).and_then(|part| Some((name, part.acl?))))
-            }
-            Ok(_) | Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => Ok(None),
-            Err(error) => Err(error),
+    let read = async |name: PartName| match session.read_data(part_path(name).as_str()).await {
+        Ok((data, stat)) if stat.version == 0 => {
+            Ok(DataPart::parse(&data).and_then(|part| Some((name, part.acl?))))
         }
+        Ok(_) | Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => Ok(None),
+        Err(error) => Err(error),
     };
     let parts = stream::iter(store.parts_for(paths)).map(read);
     let acls: Vec<_> = parts.buffered(IN_FLIGHT_MAX).try_collect().await?;

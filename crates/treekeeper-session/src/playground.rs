@@ -95,10 +95,7 @@ pub async fn converge(session: &Session, host: &str) -> Result<(), ZkError> {
 }
 
 async fn children(session: &Session, path: &str) -> Result<Vec<String>, ZkError> {
-    let listed = session
-        .repeat("listing", path, || session.client.get_children(path))
-        .await;
-    match listed {
+    match session.list(path).await {
         Err(ZkError::NoNode(_)) => Ok(Vec::new()),
         other => other,
     }

@@ -232,10 +232,7 @@ async fn quota(bare: &Session, chroot: &str, node: &ZnodePath) -> Result<Option<
     let base = format!("/zookeeper/quota{chroot}{}", node.as_str().trim_end_matches('/'));
     let text = async |name: &str| {
         let path = format!("{base}/{name}");
-        match bare
-            .repeat("reading", &path, || bare.client.get_data(&path))
-            .await
-        {
+        match bare.read_data(&path).await {
             Ok((data, _)) => Ok(Some(printable(&String::from_utf8_lossy(&data)).into_owned())),
             Err(ZkError::NoNode(_)) => Ok(None),
             Err(error) => Err(error),

@@ -51,13 +51,7 @@ pub async fn top_level(session: &Session) -> Result<Vec<String>, ZkError> {
 /// # Errors
 /// No such znode, NoAuth, a lost session, the request deadline, a missing chroot.
 pub async fn child_names(session: &Session, path: &ZnodePath) -> Result<Vec<String>, ZkError> {
-    let list = || session.client.get_children(path.as_str());
-    let mut names = match session.repeat("listing", path.as_str(), list).await {
-        Err(ZkError::NoNode(_)) if path.is_root() => {
-            return Err(ZkError::NoChroot(session.chroot().to_owned()));
-        }
-        listed => listed?,
-    };
+    let mut names = session.list(path.as_str()).await?;
     names.sort();
     Ok(names)
 }
@@ -84,8 +78,7 @@ pub async fn observe_permitted(
     let tree = observe_with_acls(session, &scope, acls).await?;
     if tree.find(path).is_some_and(|id| tree.content(id).is_unread()) {
         // Repeat the read to get its error.
-        let read = || session.client.get_data(path.as_str());
-        session.repeat("reading", path.as_str(), read).await?;
+        session.read_data(path.as_str()).await?;
     }
     Ok(tree)
 }
@@ -270,11 +263,7 @@ async fn read_together(client: &Client, batch: &Batch) -> Result<Option<Vec<Read
 /// # Errors
 /// A lost session, the request deadline.
 pub async fn has_lost_children(session: &Session, path: &ZnodePath) -> Result<bool, ZkError> {
-    let path = path.as_str();
-    match session
-        .repeat("reading", path, || session.client.get_data(path))
-        .await
-    {
+    match session.read_data(path.as_str()).await {
         // The child version counts creations and deletions, and on ClickHouse Keeper also writes.
         Ok((_, stat)) => Ok(stat.cversion > stat.num_children),
         Err(ZkError::NoNode(_)) => Ok(false),

@@ -241,6 +241,28 @@ impl Session {
         }
     }
 
+    /// Reads a znode's data; an absent znode is an error.
+    pub(super) async fn read_data(&self, path: &str) -> Result<(Vec<u8>, Stat), ZkError> {
+        self.repeat("reading", path, || self.client.get_data(path)).await
+    }
+
+    /// Lists a znode's children, unsorted; an absent znode is an error.
+    pub(super) async fn list(&self, path: &str) -> Result<Vec<String>, ZkError> {
+        self.repeat("listing", path, || self.client.get_children(path))
+            .await
+    }
+
+    /// Lists a znode that need not exist yet; only a missing chroot is an error.
+    pub(super) async fn list_if_present(&self, path: &str) -> Result<Vec<String>, ZkError> {
+        match self.list(path).await {
+            Err(ZkError::NoNode(_)) => match self.presence("/").await? {
+                Presence::Absent => Err(ZkError::NoChroot(self.chroot().to_owned())),
+                Presence::Unreadable | Presence::Present(_) => Ok(Vec::new()),
+            },
+            listed => listed,
+        }
+    }
+
     /// Watches a znode and everything below it until the watch is dropped; `listener` must not block.
     pub(super) async fn watch_subtree(
         &self,

@@ -7,7 +7,7 @@ use treekeeper_sync::exchange::Stat;
 
 use super::answer::stat_of;
 use super::session::Presence;
-use super::{Session, ZkError};
+use super::{Session, ZkError, child_names};
 
 /// The most children whose stats are read concurrently.
 const IN_FLIGHT_MAX: usize = 32;
@@ -38,8 +38,7 @@ pub struct Children {
 /// No such znode, NoAuth, a lost session, the request deadline.
 pub async fn read_znode(session: &Session, path: &ZnodePath) -> Result<Znode, ZkError> {
     let path = path.as_str();
-    let read = || session.client.get_data(path);
-    let (data, stat) = session.repeat("reading", path, read).await?;
+    let (data, stat) = session.read_data(path).await?;
     let read = || session.get_acl(path);
     let acl = match session.repeat("reading the ACL of", path, read).await {
         Ok((acl, _)) => Some(acl.0.iter().map(AclEntry::label).collect()),
@@ -64,9 +63,7 @@ pub async fn children_around(
     up_to_max: usize,
     after_max: usize,
 ) -> Result<Children, ZkError> {
-    let list = || session.client.get_children(path.as_str());
-    let mut names = session.repeat("listing", path.as_str(), list).await?;
-    names.sort_unstable();
+    let names = child_names(session, path).await?;
     let total = names.len();
     let next = names.partition_point(|other| other.as_str() <= name);
     let first = next.saturating_sub(up_to_max);

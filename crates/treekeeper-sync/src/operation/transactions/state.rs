@@ -25,7 +25,7 @@ impl Deployment<'_> {
         now: Timestamp,
     ) -> ClusterState {
         let revision = self.versions.deployed_revision();
-        let mut state = read.clone();
+        let mut state = self.next_state(read, plan, identities, now);
 
         // Orphans are former roots that still exist: those that were not pruned, those that spared znodes
         // keep alive, and those that only overlays define now.
@@ -43,9 +43,6 @@ impl Deployment<'_> {
             state.shared_roots = self.shared_roots(plan);
         }
 
-        state.repository = Some(self.target.repository.clone());
-        self.versions.note_source(&mut state);
-        state.generation = state.generation.saturating_add(1);
         state.phase = Phase::Clean;
         state.commit = Some(revision.clone());
         state.rollback_target.take_if(|target| *target != revision);
@@ -68,14 +65,8 @@ impl Deployment<'_> {
         state.to = None;
         state.interrupted.clear();
         self.note_ownership(&mut state);
-        state.step = 0;
         state.steps = 0;
-        state.stop = None;
-        state.pause = None;
-        state.lock = self.policy.lock;
-        state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
-        state.note_allowed(&self.target.revision, &plan.allowed);
         state.note_returned(&self.target.revision, self.recurrence_warnings());
         state.protected = self.protected_from_now_on();
 
@@ -89,12 +80,8 @@ impl Deployment<'_> {
                 .map(|digest| digest.force().to_owned()),
         };
 
-        // Record the ACL identities and the secret znodes, and the target as the newest commit with this
-        // tree.
-        self.note_access(&mut state, identities);
+        // Record the target as the newest commit with this tree.
         state.see(&self.target.revision);
-        self.pin(&mut state, now);
-        self.sign(&mut state, now);
         // After a lost reply, this entry proves that the sync finished.
         state.remember(&self.context.sync_id, 0, &revision);
         state
@@ -111,8 +98,7 @@ impl Deployment<'_> {
         now: Timestamp,
     ) -> ClusterState {
         let revision = &self.target.revision;
-        let mut state = read.clone();
-        state.generation = state.generation.saturating_add(1);
+        let mut state = self.next_state(read, plan, identities, now);
 
         // `from` is the version before the batches. An interrupted sync's value is kept, unless a tool that
         // does not write the state has deployed a commit since.
@@ -135,14 +121,7 @@ impl Deployment<'_> {
             .interrupted
             .retain(|commit| *commit != self.versions.deployed_revision());
         state.to = Some(self.versions.deployed_revision());
-        state.step = 0;
         state.steps = steps;
-        state.stop = None;
-        state.pause = None;
-        state.lock = self.policy.lock;
-        state.hosts = self.cluster.hosts_path.clone();
-        state.repository = Some(self.target.repository.clone());
-        self.versions.note_source(&mut state);
 
         // The new commit's roots are managed from now on: a later commit must recognize them as orphans.
         let newer = self.managed_roots(read);
@@ -154,16 +133,46 @@ impl Deployment<'_> {
 
         // The sync that finishes an interrupted one must not need the operator's flags again.
         state.grants = self.policy.overrides.kept_for(revision);
-        state.note_allowed(revision, &plan.allowed);
 
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());
         state.protected.sort();
         state.protected.dedup();
-        self.note_access(&mut state, identities);
-        // Pin now: if the rollback were interrupted, a plain sync would bring back the rolled-back commit.
+        state
+    }
+
+    /// Returns the successor of `read`, with the changes that both the marker and the last transaction make.
+    fn next_state(
+        &self,
+        read: &ClusterState,
+        plan: &Plan,
+        identities: Option<&[String]>,
+        now: Timestamp,
+    ) -> ClusterState {
+        let mut state = read.clone();
+        state.generation = state.generation.saturating_add(1);
+        state.sync_id = self.context.sync_id.clone();
+        state.by = self.context.actor.clone();
+        state.at = utc(now);
+        state.step = 0;
+        state.stop = None;
+        state.pause = None;
+
+        state.lock = self.policy.lock;
+        state.hosts = self.cluster.hosts_path.clone();
+        state.repository = Some(self.target.repository.clone());
+        self.versions.note_source(&mut state);
+        state.note_allowed(&self.target.revision, &plan.allowed);
+
+        // Record the identities of `self` and the secret znodes no later than their data are written.
+        if let Some(identities) = identities {
+            state.identities = identities.to_vec();
+        }
+        state.decrypted = self.secret_paths();
+        state.decrypted.compact();
+
+        // The marker pins too: if the rollback were interrupted, a plain sync would bring back the rolled-back commit.
         self.pin(&mut state, now);
-        self.sign(&mut state, now);
         state
     }
 
@@ -217,15 +226,6 @@ impl Deployment<'_> {
             .cloned()
     }
 
-    /// Records the identities of `self` and the secret znodes, no later than their data are written.
-    fn note_access(&self, state: &mut ClusterState, identities: Option<&[String]>) {
-        if let Some(identities) = identities {
-            state.identities = identities.to_vec();
-        }
-        state.decrypted = self.secret_paths();
-        state.decrypted.compact();
-    }
-
     fn note_ownership(&self, state: &mut ClusterState) {
         state.ignores = self.with_left_ownership(self.desired).ownership.has_ignores();
         state.left = self.left_from_now_on();
@@ -266,12 +266,6 @@ impl Deployment<'_> {
             reason: self.options.reason.clone(),
             at: utc(now),
         });
-    }
-
-    fn sign(&self, state: &mut ClusterState, now: Timestamp) {
-        state.sync_id = self.context.sync_id.clone();
-        state.by = self.context.actor.clone();
-        state.at = utc(now);
     }
 
     /// Returns whether the state has changed; the tree digests and the seen commit count only under `bump = "tree"`.

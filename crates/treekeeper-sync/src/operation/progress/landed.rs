@@ -32,17 +32,21 @@ impl Landed {
         }
 
         let applied = commitment.transactions().iter().take(transactions);
+        let end = applied
+            .map(|transaction| transaction.changes.end)
+            .max()
+            .unwrap_or(0);
         let calls = (0..transactions).flat_map(|index| commitment.acl_calls(index));
         let with_acl: BTreeSet<&ZnodePath> = calls.map(|call| &call.path).collect();
         let mut part = Plan::clone(commitment.plan());
-        part.changes.truncate(
-            applied
-                .map(|transaction| transaction.changes.end)
-                .max()
-                .unwrap_or(0),
-        );
+        part.changes.truncate(end);
         part.acls.changes.retain(|change| with_acl.contains(&change.path));
 
+        let counts = part.counts();
+        self.counts.create += counts.create;
+        self.counts.set += counts.set;
+        self.counts.delete += counts.delete;
+        self.acls.extend(with_acl.into_iter().cloned());
         self.transactions += transactions;
         include(&mut self.plan, part);
         self.reloads.extend(receipt.checks.reloads.iter().cloned());
@@ -84,22 +88,6 @@ impl Progress<'_> {
         };
 
         self.landed.add(commitment, transactions, receipt);
-
-        let landed = commitment.transactions().iter().take(transactions);
-        let end = landed
-            .map(|transaction| transaction.changes.end)
-            .max()
-            .unwrap_or(0);
-        let calls = (0..transactions).flat_map(|index| commitment.acl_calls(index));
-        self.landed.acls.extend(calls.map(|call| call.path.clone()));
-
-        // A plan lists its creates, then its sets, then its deletes.
-        let counts = commitment.plan().counts();
-        let create = end.min(counts.create);
-        let set = (end - create).min(counts.set);
-        self.landed.counts.create += create;
-        self.landed.counts.set += set;
-        self.landed.counts.delete += end - create - set;
 
         // The tails hold the writes to the backup store, such as evictions.
         let tails = commitment

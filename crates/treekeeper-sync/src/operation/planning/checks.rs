@@ -10,7 +10,7 @@ use treekeeper_model::{DesiredTree, Failure, Intent, LiveTree, NAMED_MAX, RootSc
 use treekeeper_plan::{self as plan, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 use treekeeper_secrets::Redaction;
 
-use super::{Draft, saved};
+use super::saved;
 use crate::gate::{self, Blocker, UndoneChange, Withheld};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
@@ -27,7 +27,7 @@ pub(super) fn check_sync(
     mut plan: Plan,
     live: &LiveTree,
     progress: &mut Progress<'_>,
-) -> Result<Draft, End> {
+) -> Result<(Arc<Plan>, Vec<Blocker>), End> {
     let Deployment {
         options,
         context,
@@ -91,15 +91,11 @@ pub(super) fn check_sync(
     let skipped = deployment
         .linked_directory()
         .or_else(|| deployment.skipped_layer_file(&plan));
-    Ok(Draft {
-        plan,
-        blockers: drift.into_iter().chain(skipped).collect(),
-        ..Draft::default()
-    })
+    Ok((plan, drift.into_iter().chain(skipped).collect()))
 }
 
 /// Checks the plan of an edit.
-pub(super) fn check_edit(reading: &Reading<'_>, plan: Plan, live: &LiveTree) -> Result<Draft, End> {
+pub(super) fn check_edit(reading: &Reading<'_>, plan: Plan, live: &LiveTree) -> Result<Arc<Plan>, End> {
     let cluster = &reading.cluster;
     let protections = gate::protections(&reading.operation.context.protect, &[], cluster);
     let plan = complete(plan, live, None, &protections)?;
@@ -112,10 +108,7 @@ pub(super) fn check_edit(reading: &Reading<'_>, plan: Plan, live: &LiveTree) -> 
     {
         return Err(End::Failed(reserved_for_hosts(cluster)));
     }
-    Ok(Draft {
-        plan,
-        ..Draft::default()
-    })
+    Ok(plan)
 }
 
 /// Adds the facts that masking and the gates need; fails if the plan depends on an unreadable znode.

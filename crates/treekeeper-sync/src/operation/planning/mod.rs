@@ -58,11 +58,8 @@ pub struct CheckedPlan {
 /// A plan before the decision about its blockers.
 #[derive(Default)]
 struct Draft {
-    plan: Arc<Plan>,
-    solr: SolrCheck,
-    identities: Option<Vec<String>>,
+    checked: CheckedPlan,
     known_identities: Vec<Identity>,
-    deleted_acls: AclWrites,
     blockers: Vec<Blocker>,
 }
 
@@ -84,16 +81,27 @@ pub(crate) async fn plan(
     {
         let live = observe(run, reading, subject).await?;
         draft = make_draft(run, reading, subject, &live, progress).await?;
-        progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
+        progress.note_overwritten(
+            &draft.checked.plan,
+            &live,
+            &reading.cluster,
+            subject.deployment(reading),
+        );
 
         // No rollback is refused for its backup. It overwrites as little as it can instead.
         if progress.limit_rollback() {
-            unlimited = Some(draft.plan);
+            unlimited = Some(draft.checked.plan);
             draft = make_draft(run, reading, subject, &live, progress).await?;
-            progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
+            progress.note_overwritten(
+                &draft.checked.plan,
+                &live,
+                &reading.cluster,
+                subject.deployment(reading),
+            );
         }
     }
-    let plan = draft.plan;
+    let mut checked = draft.checked;
+    let plan = Arc::clone(&checked.plan);
     progress.plan = Some(Arc::clone(&plan));
 
     let is_announced = reading.policy.intent == Intent::Rollback
@@ -103,14 +111,11 @@ pub(crate) async fn plan(
         run.shell.log(Event::Planned(plan.concealed(), batches));
     }
 
-    let restored_acls = match operation.restored() {
-        Some(restore) => {
-            restore::warn_of_unknown_ownership(restore, &plan, &mut run.receipt);
-            restored_acls::saved_acls(restore, &plan, &draft.known_identities)
-        }
-        None => BTreeMap::new(),
-    };
-    restored_acls::warn_of_masked_acls(&plan, &restored_acls, &mut run.receipt);
+    if let Some(restore) = operation.restored() {
+        restore::warn_of_unknown_ownership(restore, &plan, &mut run.receipt);
+        checked.restored_acls = restored_acls::saved_acls(restore, &plan, &draft.known_identities);
+        restored_acls::warn_of_masked_acls(&plan, &checked.restored_acls, &mut run.receipt);
+    }
 
     // Collect every blocker, so that the operator sees all of them at once.
     let mut blockers = checks::protected(&plan);
@@ -136,13 +141,7 @@ pub(crate) async fn plan(
     if !was_limited {
         saved::check_reviewed(reading, [&plan, unlimited.as_ref().unwrap_or(&plan)], progress)?;
     }
-    Ok(CheckedPlan {
-        plan,
-        solr: draft.solr,
-        identities: draft.identities,
-        restored_acls,
-        deleted_acls: draft.deleted_acls,
-    })
+    Ok(checked)
 }
 
 /// Returns whether the live tree already has all changes of an edit.
@@ -154,8 +153,8 @@ pub(crate) async fn is_edit_applied(
 ) -> Result<bool, End> {
     let subject = &mut Subject::Edit(edit);
     let live = observe(run, reading, subject).await?;
-    let remaining = make_draft(run, reading, subject, &live, progress).await?.plan;
-    Ok(progress.plan.insert(remaining).is_empty())
+    let remaining = make_draft(run, reading, subject, &live, progress).await?;
+    Ok(progress.plan.insert(remaining.checked.plan).is_empty())
 }
 
 async fn observe(
@@ -211,23 +210,27 @@ async fn make_draft(
         .map(bytes)
         .fold(wire.acl_bytes, usize::max);
 
-    let mut draft = match deployment {
+    let (plan, mut blockers) = match deployment {
         Some(deployment) => {
             deployment.warn_of_absent_ignored(&plan, run).await?;
             deployment.warn_of_ignored_in_old_roots(live, &mut run.receipt);
             deployment.report_allowances(&mut plan, &solr, &mut run.receipt);
             checks::check_sync(run, deployment, plan, live, progress)?
         }
-        None => checks::check_edit(reading, plan, live)?,
+        None => (checks::check_edit(reading, plan, live)?, Vec::new()),
     };
-    draft.blockers.extend(solr.blockers(&run.receipt));
-    draft.blockers.extend(acls.blockers);
-    draft.blockers.extend(unclosed);
+    blockers.extend(solr.blockers(&run.receipt));
+    blockers.extend(acls.blockers);
+    blockers.extend(unclosed);
     Ok(Draft {
-        solr,
-        identities: acls.identities,
+        checked: CheckedPlan {
+            plan,
+            solr,
+            identities: acls.identities,
+            restored_acls: BTreeMap::new(),
+            deleted_acls: acls.deleted,
+        },
         known_identities: acls.known,
-        deleted_acls: acls.deleted,
-        ..draft
+        blockers,
     })
 }

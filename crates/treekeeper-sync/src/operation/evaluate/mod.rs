@@ -81,13 +81,8 @@ pub(crate) async fn read_files(
         mounts: Arc::clone(&files.mounts),
         has_configset: reading.operation.context.follow_ups.reloads_solr && has_configset(&files.desired),
     };
-    for warning in files
-        .desired
-        .mounted
-        .iter()
-        .flat_map(|mounted| &mounted.warnings.left_out)
-    {
-        run.receipt.warn_once(warning.clone());
+    for mounted in files.desired.mounted.iter() {
+        run.receipt.warn_all(mounted.warnings.left_out.iter().cloned());
     }
 
     let needs_digest = options.mode == Mode::Apply || options.bump == Bump::Tree;

@@ -392,9 +392,7 @@ impl AclPlanner<'_> {
 
         self.resolved = Some(acls);
         self.faults.append(&mut faults);
-        for warning in warnings {
-            self.receipt.warn_once(warning);
-        }
+        self.receipt.warn_all(warnings);
         targets
     }
 
@@ -570,9 +568,7 @@ impl AclPlanner<'_> {
         }
         self.faults.append(&mut verdict.faults);
         if !self.operation.options.is_comparison {
-            for warning in verdict.warnings() {
-                self.receipt.warn_once(warning);
-            }
+            self.receipt.warn_all(verdict.warnings());
             if !verdict.skipped.is_empty() || !verdict.exposing.is_empty() {
                 plan.keep_drift(|path| verdict.skipped.contains(path) || verdict.exposing.contains(path));
             }

@@ -126,9 +126,8 @@ impl<'a> Deployment<'a> {
             } else if self.redaction.is_some() && finding.kind == FindingKind::Index {
                 // A snapshot has no indexes, so the finding blocks only the real sync.
                 reindexed.push(name);
-                self.explain(needed, receipt)
-                    .into_iter()
-                    .for_each(|why| receipt.warn_once(why));
+                let excuses = self.explain(needed, receipt);
+                receipt.warn_all(excuses);
             }
         }
         receipt.checks.schema_findings = findings;

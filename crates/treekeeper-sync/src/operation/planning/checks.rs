@@ -42,9 +42,7 @@ pub(super) fn check_sync(
     }
     deployment.warn_of_skipped_canaries(&mut run.receipt);
     deployment.warn_of_named_failure(&mut run.receipt);
-    for warning in deployment.recurrence_warnings() {
-        run.receipt.warn_once(warning);
-    }
+    run.receipt.warn_all(deployment.recurrence_warnings());
 
     // Drift is judged first, while the plan's data are still redacted like those of the live tree.
     let drift = deployment.refused_drift(&plan, live);
@@ -81,9 +79,8 @@ pub(super) fn check_sync(
     super::shared_json::warn_of_removed_objects(&plan, &mut run.receipt);
     deployment.warn_of_leftovers(&plan, live, &mut run.receipt);
     deployment.warn_of_undecrypted_files(&mut run.receipt);
-    for warning in super::mounts::warnings(&plan, desired, live) {
-        run.receipt.warn_once(warning);
-    }
+    run.receipt
+        .warn_all(super::mounts::warnings(&plan, desired, live));
     deployment.warn_of_idle_settings(run);
     deployment.warn_of_final_newlines(&plan, live, &mut run.receipt);
     deployment.warn_of_owned_edits(&plan, live, run);
@@ -217,9 +214,7 @@ impl Deployment<'_> {
     /// Warns of rules that check nothing, and of ignored definitions.
     fn warn_of_idle_settings(&self, run: &mut Run<'_>) {
         let desired = self.desired;
-        for warning in &self.files.validated.idle {
-            run.receipt.warn_once(warning.clone());
-        }
+        run.receipt.warn_all(self.files.validated.idle.iter().cloned());
         // A daemon, which has a cache, plans too often to walk the tree each time.
         if run.cache.is_none() && self.options.mode != Mode::Apply {
             for (path, rule) in desired.ownership.ignored_in(&desired.tree) {

@@ -68,9 +68,7 @@ pub(crate) async fn check(
             None
         };
         let Some(reads) = reads else {
-            for warning in changed.unchecked_warnings(live) {
-                run.receipt.warn_once(warning);
-            }
+            run.receipt.warn_all(changed.unchecked_warnings(live));
             let mut effect = PlanEffect::default();
             if let Some(deployment) = deployment {
                 let deployed = deployment.deployed_tree().map(|tree| &**tree);
@@ -98,9 +96,7 @@ pub(crate) async fn check(
     for reload in &mut run.receipt.checks.reloads {
         reload.automatic &= operation.may_reload();
     }
-    for warning in effect.warnings.drain(..) {
-        run.receipt.warn_once(warning);
-    }
+    run.receipt.warn_all(effect.warnings.drain(..));
     run.receipt.note_once(effect.unused_note());
 
     block_introduced_faults(run, deployment, &mut effect).await?;

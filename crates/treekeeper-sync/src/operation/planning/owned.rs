@@ -63,8 +63,6 @@ impl Deployment<'_> {
                 "further edits are not applied because of [ownership] ({more} not shown)"
             ));
         }
-        for warning in warnings {
-            run.receipt.warn_once(warning);
-        }
+        run.receipt.warn_all(warnings);
     }
 }

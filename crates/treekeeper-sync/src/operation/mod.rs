@@ -259,12 +259,8 @@ impl Operation {
         for name in options.base.names() {
             base = tree.add(base, name, top.clone());
         }
-        let mut waiting = vec![(imported.root(), base)];
-        while let Some((from, to)) = waiting.pop() {
-            for child in imported.children(from) {
-                let copy = tree.add(to, imported.name(child), imported.content(child).clone());
-                waiting.push((child, copy));
-            }
+        for child in imported.children(imported.root()) {
+            tree.graft(base, imported, child);
         }
         Some(tree)
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::{LeftCommits, Phase};
-use treekeeper_model::{DesiredTree, Intent, OnDrift, Ownership, Relation, Revision};
+use treekeeper_model::{DesiredTree, Intent, OnDrift, Ownership, Relation, Revision, ZnodePath};
 
 use super::{Deployment, Evaluated};
 use crate::operation::read::Reading;
@@ -89,6 +89,17 @@ impl<'a> Deployment<'a> {
         // One entry beyond the limit shows that some commits were dropped.
         distinct.truncate(REMEMBERED_MAX + 1);
         distinct
+    }
+
+    /// Returns whether the deployed commit, or one whose sync was interrupted, defines a znode.
+    pub(crate) fn was_defined(&self, path: &ZnodePath) -> bool {
+        let commits = self
+            .cluster
+            .current()
+            .into_iter()
+            .chain(self.interrupted_commits());
+        let mut trees = commits.filter_map(|commit| self.tree_of(&commit));
+        trees.any(|old| old.tree.find(path).is_some())
     }
 
     /// Returns the commit that `/hosts` names, unless it is the deployed one: a syncer that keeps no state may have

@@ -135,11 +135,15 @@ impl Versions<'_> {
         self.stays_at().unwrap_or_else(|| self.target.revision.clone())
     }
 
+    /// Returns whether `/hosts` already has the version that this sync would set.
+    pub(crate) fn is_in_hosts(&self) -> bool {
+        let wanted = self.deployed_revision();
+        self.cluster.version().is_ok_and(|version| version.is(&wanted))
+    }
+
     /// Returns whether `/hosts` already has the version that this sync would set, and nothing is unfinished.
     pub fn is_finished(&self) -> bool {
-        let cluster = &self.cluster;
-        let wanted = self.deployed_revision();
-        cluster.version().is_ok_and(|version| version.is(&wanted)) && !cluster.state.is_applying()
+        self.is_in_hosts() && !self.cluster.state.is_applying()
     }
 
     /// Returns whether the state says that the version of `/hosts` was deployed, and treekeeper's nodes are all there:

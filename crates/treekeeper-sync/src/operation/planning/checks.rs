@@ -301,11 +301,12 @@ impl Deployment<'_> {
 
     /// Returns the order in which hosts deploy the commit, if that is configured and their version changes.
     pub fn rollout(&self) -> Option<Rollout> {
-        let revision = self.versions.deployed_revision();
-        if self.cluster.version().is_ok_and(|version| version.is(&revision)) {
+        if self.versions.is_in_hosts() {
             return None;
         }
-        self.context.hosts.rollout(&revision, self.cluster)
+        self.context
+            .hosts
+            .rollout(&self.versions.deployed_revision(), self.cluster)
     }
 
     /// Warns of canaries that will not deploy the commit first.

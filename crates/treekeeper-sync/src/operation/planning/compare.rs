@@ -50,8 +50,7 @@ pub(crate) async fn scope(
     if deployment.options.mode != Mode::Plan && !run.logged.resync {
         run.logged.resync = true;
         // At an equal version the tree is only compared.
-        let wanted = deployment.versions.deployed_revision();
-        if !reading.cluster.version().is_ok_and(|version| version.is(&wanted)) {
+        if !deployment.versions.is_in_hosts() {
             run.shell.log(Event::Resyncing);
         }
     }

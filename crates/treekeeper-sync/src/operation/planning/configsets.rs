@@ -290,26 +290,13 @@ impl Deployment<'_> {
     /// Leaves the files that Solr's APIs wrote in mounted configsets. They are not drift.
     pub(crate) fn keep_api_files(&self, plan: &mut Plan) {
         let desired = self.desired;
-        let commits: Vec<_> = self
-            .cluster
-            .current()
-            .into_iter()
-            .chain(self.interrupted_commits())
-            .collect();
-        let was_defined = |path: &ZnodePath| {
-            commits
-                .iter()
-                .filter_map(|commit| self.tree_of(commit))
-                .any(|old| old.tree.find(path).is_some())
-        };
-
         let (_, _, deletes) = plan.parts();
         let kept: BTreeSet<ZnodePath> = deletes
             .iter()
             .map(Change::path)
             .filter(|path| {
                 layout::is_api_file(desired, path)
-                    && !was_defined(path)
+                    && !self.was_defined(path)
                     && !self.policy.overrides.overwrite.contains(path)
             })
             .cloned()

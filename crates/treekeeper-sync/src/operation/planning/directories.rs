@@ -130,13 +130,7 @@ impl Deployment<'_> {
             return None;
         };
         let root = self.returned_root(path)?;
-        let commits = self
-            .cluster
-            .current()
-            .into_iter()
-            .chain(self.interrupted_commits());
-        let mut trees = commits.filter_map(|commit| self.tree_of(&commit));
-        trees.all(|old| old.tree.find(path).is_none()).then_some(root)
+        (!self.was_defined(path)).then_some(root)
     }
 
     /// Takes the deletions of other clients' znodes below returning files out of a rollback.

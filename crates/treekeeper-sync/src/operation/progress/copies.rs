@@ -291,11 +291,7 @@ impl Progress<'_> {
     /// Returns whether the server refused a write of the backup or of its entry, which is then left out.
     pub(crate) fn is_backup_refused(&mut self, place: &ZnodePath, cause: &OpFault) -> bool {
         let is_ours = self.entry.is_unrecordable(place) || place.is_within(&ZnodePath::fixed(BACKUPS_PATH));
-        let is_deletion = self
-            .confirmation()
-            .into_iter()
-            .chain(self.eviction_ops())
-            .any(|op| op.path() == place);
+        let is_deletion = self.store_ops().any(|op| op.path() == place);
         if (is_ours && !self.backup.ops.is_empty()) || (is_deletion && !cause.is_conflict()) {
             self.backup.refusal = Some(Unsaved::Unwritable(cause.to_string()));
         }

@@ -61,6 +61,11 @@ impl Progress<'_> {
             .map(|name| Op::delete_any(name.path()))
     }
 
+    /// Returns the confirmation and the evictions, for a plan that is a single transaction.
+    pub(crate) fn store_ops(&self) -> impl Iterator<Item = Op> {
+        self.confirmation().into_iter().chain(self.eviction_ops())
+    }
+
     /// Records the effect of applied transactions on the store.
     pub(crate) fn note_stored(&mut self, landed: &[ZnodePath]) {
         let counts = self.landed.counts;

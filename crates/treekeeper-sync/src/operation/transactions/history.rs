@@ -231,21 +231,17 @@ impl Assembler<'_> {
         };
 
         let policy = self.policy;
-        let is_same = || {
-            self.cluster
-                .version()
-                .is_ok_and(|it| it.is(&deployment.versions.deployed_revision()))
-        };
+        let is_same = deployment.versions.is_in_hosts();
 
         if policy.intent == Intent::Rollback {
             Kind::Rollback
         } else if policy.overrides.force.is_set() {
             Kind::Forced
         } else if (!self.policy.overrides.overwrite.is_empty() || deployment.versions.only_prunes())
-            && is_same()
+            && is_same
         {
             Kind::Repair
-        } else if policy.intent != Intent::Repair || !is_same() {
+        } else if policy.intent != Intent::Repair || !is_same {
             Kind::Sync
         } else if self.operation.options.reverts.is_some() && self.progress.entry.may_record(self.cluster) {
             // A heal needs the ring of edits. Otherwise it is listed as a repair among the deployments,

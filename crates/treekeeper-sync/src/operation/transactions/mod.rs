@@ -111,13 +111,7 @@ impl<'a> Assembler<'a> {
         }
 
         // ZooKeeper cannot set an ACL in a transaction, so a plan that does needs several steps.
-        let whole: Vec<Op> = self
-            .progress
-            .confirmation()
-            .into_iter()
-            .chain(self.progress.eviction_ops())
-            .chain(tail.clone())
-            .collect();
+        let whole: Vec<Op> = self.progress.store_ops().chain(tail.clone()).collect();
         let has_calls = !plan.acls.changes.is_empty() || !plan.acls.closings.is_empty();
         if let Ok([changes]) = self.batches(plan, &head, &whole).as_deref()
             && !has_calls
@@ -227,12 +221,7 @@ impl<'a> Assembler<'a> {
         single_head.extend(set_roots(state, &finished, state.roots_version));
         single_head.extend(owing.clone());
         // These writes delete the pending mark of our backup, and evict older backups.
-        let stored = self
-            .progress
-            .confirmation()
-            .into_iter()
-            .chain(self.progress.eviction_ops());
-        let whole: Vec<Op> = stored.chain(tail.clone()).collect();
+        let whole: Vec<Op> = self.progress.store_ops().chain(tail.clone()).collect();
 
         // ZooKeeper cannot set an ACL in a transaction, so a plan that does needs the marker.
         let is_one = self
@@ -241,8 +230,7 @@ impl<'a> Assembler<'a> {
         if is_one && plan.acls.changes.is_empty() {
             // After a restore of ZooKeeper, a rollback takes the hosts back only if it writes the version.
             let releases_hosts = state.pinned != finished.pinned;
-            let same_version =
-                cluster.version().is_ok_and(|version| version.is(&revision)) && !releases_hosts;
+            let same_version = deployment.versions.is_in_hosts() && !releases_hosts;
             let nothing = plan.changes.is_empty()
                 && same_version
                 && !cluster.state.is_applying()

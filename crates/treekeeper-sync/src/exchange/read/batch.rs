@@ -51,7 +51,7 @@ pub enum ReadKind {
 }
 
 /// Reads that are sent at the same time.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Batch {
     /// Whether they are one multi-read, which then has only data; otherwise each is a request.
     pub is_one_request: bool,
@@ -67,17 +67,6 @@ pub struct Batch {
 }
 
 impl Batch {
-    pub(super) fn new() -> Batch {
-        Batch {
-            is_one_request: false,
-            wants_sizes: false,
-            reply_bytes: 0,
-            pending: Vec::new(),
-            paths: String::new(),
-            ends: Vec::new(),
-        }
-    }
-
     /// Adds a read, or returns it if the paths plus `overhead` would exceed `bytes_max`.
     pub(super) fn add<T>(
         &mut self,

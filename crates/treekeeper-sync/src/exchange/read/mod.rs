@@ -189,7 +189,7 @@ impl TreeReader {
             self.lookahead = Some(self.new_lookahead(expected));
         }
 
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         let is_counted =
             self.method == ReadMethod::Batched && self.window.is_usable() && self.sized.is_empty();
         if self.is_looking_ahead() {
@@ -330,7 +330,7 @@ impl TreeReader {
             return None;
         }
 
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         let mut parent = Parent::default();
         while batch.len() < znodes
             && self.unbounded.len() < batch_reads_max
@@ -366,7 +366,7 @@ impl TreeReader {
 
     /// Returns the next batch of the lookahead. Its reads name the nodes of the expected tree.
     fn fill_lookahead(&mut self) -> Batch {
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         batch.wants_sizes = true;
         let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max
@@ -402,7 +402,7 @@ impl TreeReader {
 
     /// Returns a batch of stats and lists. A few last znodes are read at once instead, which saves a round trip.
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         let mut parent = Parent::default();
         let mut unbounded = 0;
         while batch.len() < self.limits.batch_reads_max
@@ -441,7 +441,7 @@ impl TreeReader {
     }
 
     fn fill_sized(&mut self) -> Batch {
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         batch.is_one_request = self.method == ReadMethod::Batched;
         let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max

@@ -43,14 +43,9 @@ pub fn encode_reply(out: &mut Vec<u8>, header: Header, reply: &Reply) {
 pub fn encode_keeper_reads(out: &mut Vec<u8>, xid: i32, zxid: i64, reads: &[Reads], results: &[MultiResult]) {
     let mut writer = reply_frame(out, xid, zxid, 0);
     for (read, result) in reads.iter().zip(results) {
-        let operation = if matches!(read, Reads::Data(_)) {
-            Operation::GetData
-        } else {
-            Operation::GetChildren
-        };
         match result {
             MultiResult::Error(Some(error)) => {
-                write_multi_header(&mut writer, operation.code(), error.code())
+                write_multi_header(&mut writer, Operation::of_read(read).code(), error.code())
             }
             _ => write_part(&mut writer, result),
         }

@@ -4,7 +4,6 @@ use super::Dialect;
 use super::commit::Caller;
 use super::reads::Reader;
 use super::watches::Mode;
-use super::writes::Done;
 use super::{
     AddWatchMode, ConnectionId, Create, CreateReply, Database, ErrorCode, EventKind, Millis, MultiResult,
     Notification, Reply, Request, Response, SessionId, Unread, Watches, Write, access,
@@ -125,7 +124,7 @@ impl Database {
             let mut results = Vec::with_capacity(writes.len());
             for write in writes {
                 match tree.write(write, moment, journal) {
-                    Ok(done) => results.push(multi_result(write, done)),
+                    Ok(result) => results.push(result),
                     Err(error) => return Err(failed(writes.len(), results.len(), error)),
                 }
             }
@@ -291,19 +290,6 @@ impl Database {
             connection.identities.push(identity);
         }
         Ok(Response::Empty)
-    }
-}
-
-/// In a multi the real server forgets which create was asked for: only the newer kinds of nodes have a stat.
-fn multi_result(write: &Write, done: Done) -> MultiResult {
-    match (done, write) {
-        (Done::Created(path, stat), Write::Create(create)) if create.mode.is_extended() => {
-            MultiResult::Created(path, stat)
-        }
-        (Done::Created(path, _), _) => MultiResult::Path(path),
-        (Done::Deleted, _) => MultiResult::Deleted,
-        (Done::Set(stat), _) => MultiResult::Set(stat),
-        (Done::Checked, _) => MultiResult::Checked,
     }
 }
 

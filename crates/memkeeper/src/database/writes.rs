@@ -10,8 +10,8 @@ use super::Data;
 use super::access::{self, AclTable};
 use super::nodes::{NodeId, Nodes, Owner, StoredNode};
 use super::{
-    Acl, Applied, Check, Create, CreateMode, Delete, Dialect, ErrorCode, Identity, Millis, Permissions,
-    SessionId, SetData, Stat, Write, paths,
+    Acl, Applied, Check, Create, CreateMode, Delete, Dialect, ErrorCode, Identity, Millis, MultiResult,
+    Permissions, SessionId, SetData, Stat, Write, paths,
 };
 
 /// The longest TTL, in milliseconds: the real server keeps it in five bytes.
@@ -24,14 +24,6 @@ pub(super) struct Moment<'a> {
     pub session: SessionId,
     pub identities: &'a [Identity],
     pub extended_types: bool,
-}
-
-/// The result of an operation.
-pub(super) enum Done {
-    Created(String, Stat),
-    Deleted,
-    Set(Stat),
-    Checked,
 }
 
 /// An applied change, with the record that undoes it.
@@ -128,15 +120,22 @@ impl Tree {
         write: &Write,
         moment: &Moment<'_>,
         journal: &mut Vec<UndoableStep>,
-    ) -> Result<Done, ErrorCode> {
+    ) -> Result<MultiResult, ErrorCode> {
         match write {
             Write::Create(create) => {
                 let (path, stat) = self.create(create, moment, journal)?;
-                Ok(Done::Created(path, stat))
+                // In a multi the real server forgets which create was asked for: only the newer kinds have a stat.
+                if create.mode.is_extended() {
+                    Ok(MultiResult::Created(path, stat))
+                } else {
+                    Ok(MultiResult::Path(path))
+                }
             }
-            Write::Delete(delete) => self.delete(delete, moment, journal).map(|()| Done::Deleted),
-            Write::SetData(set) => self.set_data(set, moment, journal).map(Done::Set),
-            Write::Check(check) => self.check(check, moment).map(|()| Done::Checked),
+            Write::Delete(delete) => self
+                .delete(delete, moment, journal)
+                .map(|()| MultiResult::Deleted),
+            Write::SetData(set) => self.set_data(set, moment, journal).map(MultiResult::Set),
+            Write::Check(check) => self.check(check, moment).map(|()| MultiResult::Checked),
         }
     }
 

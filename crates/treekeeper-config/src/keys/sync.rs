@@ -69,7 +69,7 @@ pub enum GateKey {
 pub struct GitKeys {
     /// The repository: an ssh or https URL, or a local path, such as "git@git.example.com:ops/trees.git".
     ///
-    /// Not set: commands that read the repository fail.
+    /// Not set: most commands use the clone that they run in, or its remote; `serve` needs a URL.
     #[schemars(example = &"git@git.example.com:ops/trees.git")]
     pub url: Option<String>,
     /// The branch to deploy.

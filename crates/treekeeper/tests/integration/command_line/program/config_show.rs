@@ -36,7 +36,7 @@ fn config_show_prints_defaults_without_config_files() {
     clusters = {  }                              # default
 
     [git]
-    # url                                        # not set: commands that read the repository fail
+    # url                                        # not set: most commands use the clone that they run in, or its remote; `serve` needs a URL
     # branch                                     # not set: the remote's default branch; if `url` is a non-bare clone, the cluster's recorded branch
     path = "."                                   # default
     # mirror                                     # not set: a per-repository directory in the user's state directory

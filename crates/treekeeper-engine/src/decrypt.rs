@@ -1,4 +1,6 @@
 //! Runs the programs of `[decrypt.NAME]`. Plaintext stays in this process's memory, and is never written anywhere.
+//!
+//! Plans compare plaintext, so encrypting the same content again changes no znode.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;

@@ -51,7 +51,7 @@ pub(crate) struct DeploymentState {
 }
 
 impl Wait {
-    /// Waits on a session of its own, and runs the health checks and their response unless a daemon does.
+    /// Waits on a session of its own, and runs the due health checks and their response, even beside a daemon.
     pub(crate) async fn here(
         &self,
         service: &impl Service<Connection = Connection, Runtime = Tokio>,

@@ -93,7 +93,7 @@ impl ClusterService {
         Ok(receipt)
     }
 
-    /// Waits until the hosts have a commit and its health period is over, running the checks unless a daemon does.
+    /// Waits until the hosts have a commit and its health period is over, running the due checks even beside a daemon.
     ///
     /// # Errors
     /// Fails if the settings cannot be used.

@@ -1,4 +1,4 @@
-//! Encodes and decodes znode data like the original's `encode` and `decode` (docs/reference/tree-format.md, "What is stored").
+//! Encodes and decodes znode data like the original's `encode` and `decode` (docs/reference/tree-format.md, "Storage format").
 //!
 //! `decode` reads, and `encode` and `json` write; `verbatim` keeps what properties lose.
 //! The codec is independent of files and servers.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::commit::{Properties, STRING_VALUE};
 
-/// The decoded data of a znode (docs/reference/tree-format.md, "What is stored").
+/// The decoded data of a znode (docs/reference/tree-format.md, "Storage format").
 #[derive(Clone, Debug, PartialEq)]
 pub enum Content {
     /// A JSON object, or nothing.

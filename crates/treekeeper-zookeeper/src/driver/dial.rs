@@ -21,6 +21,7 @@ use crate::options::Options;
 use crate::tls;
 
 /// How long the first attempt runs alone. A healthy server answers sooner, so it is usually the only one asked.
+/// An unresponsive server or address therefore delays the next attempt by at most half a second.
 const HEAD_START: Duration = Duration::from_millis(500);
 /// How long each later attempt runs before the next begins.
 const STAGGER: Duration = Duration::from_millis(100);

@@ -44,7 +44,7 @@ pub enum ReadMethod {
 /// The limits on the size of requests and on the requests in flight.
 #[derive(Clone, Debug, PartialEq, Eq, SmartDefault)]
 pub struct ReadLimits {
-    /// Reads per batch: more gain nothing, fewer cost (docs/internals/performance.md).
+    /// Reads per batch. Larger batches are no faster, and smaller ones are slower.
     #[default(500)]
     pub batch_reads_max: usize,
     /// Batches in flight, so that the server has work while a reply is decoded.

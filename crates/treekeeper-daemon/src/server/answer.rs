@@ -20,6 +20,30 @@ pub(super) struct RefusalDetails {
     pub(super) codes: Vec<&'static str>,
 }
 
+/// The result of a route's handler.
+pub(super) type Handled = Result<Response, ErrorResponse>;
+
+/// The response to a request that has failed or was refused.
+pub(super) struct ErrorResponse(Box<Response>);
+
+impl From<Response> for ErrorResponse {
+    fn from(response: Response) -> ErrorResponse {
+        ErrorResponse(Box::new(response))
+    }
+}
+
+impl From<Problem> for ErrorResponse {
+    fn from(cause: Problem) -> ErrorResponse {
+        problem(&cause).into()
+    }
+}
+
+impl IntoResponse for ErrorResponse {
+    fn into_response(self) -> Response {
+        *self.0
+    }
+}
+
 /// Returns a report as JSON.
 pub(super) fn json(status: StatusCode, report: &impl Serialize) -> Response {
     // `Value` sorts the keys.
@@ -48,6 +72,11 @@ pub(super) fn refusal(status: StatusCode, reason: &str, hint: Option<&str>) -> R
         OutcomeWord::Refused
     };
     refused(status, &Reply::new(outcome, Vec::new(), messages))
+}
+
+/// Returns the error response for a request with invalid parameters.
+pub(super) fn bad_request(reason: &str) -> Response {
+    refusal(StatusCode::BAD_REQUEST, reason, None)
 }
 
 /// Returns a 429 response that asks the client to retry after `seconds`.

@@ -20,12 +20,12 @@ use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem};
 use treekeeper_plan::Style;
-use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::reply::Reply;
 use treekeeper_report::status::status_reply;
 use treekeeper_sync::action::{PathText, Role};
 
+use super::answer::{Handled, bad_request};
 use super::form::fields;
 use super::gate::{Caller, withheld};
 use super::{RequestContext, answer};
@@ -47,7 +47,7 @@ pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -
 pub(super) async fn hosts(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
-) -> Response {
+) -> Handled {
     respond_in(&context, ClusterQuery::Hosts, form).await
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn hosts(
 pub(super) async fn lock(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
-) -> Response {
+) -> Handled {
     respond_in(&context, ClusterQuery::Lock, form).await
 }
 
@@ -109,10 +109,10 @@ pub(super) async fn output(
     }
 
     let found = match query {
-        ClusterQuery::Action(id) => context
-            .action(&id)
-            .await
-            .map(|entry| Arc::new(Answer::Action(Box::new(entry)))),
+        ClusterQuery::Action(id) => {
+            let entry = context.cluster.action(&id).await;
+            entry.map(|entry| Arc::new(Answer::Action(Box::new(entry))))
+        }
         query => context.reader().read(query).await,
     };
 
@@ -140,22 +140,18 @@ pub(super) async fn output(
 }
 
 /// Returns the audit log.
-pub(super) async fn audit(Extension(context): Extension<Arc<RequestContext>>) -> Response {
-    respond(&context, ClusterQuery::Audit).await
+pub(super) async fn audit(Extension(context): Extension<Arc<RequestContext>>) -> Handled {
+    respond(&context, ClusterQuery::Audit, false).await
 }
 
 /// Returns an action, with its outcome once it has one.
 pub(super) async fn action(
     Extension(context): Extension<Arc<RequestContext>>,
     id: Result<Path<String>, PathRejection>,
-) -> Response {
-    let Ok(Path(id)) = id else {
-        return bad_request("expected an action id");
-    };
-    match context.action(&id).await {
-        Ok(entry) => answer::json(StatusCode::OK, &Reply::ok(entry.report())),
-        Err(problem) => answer::problem(&problem),
-    }
+) -> Handled {
+    let Path(id) = id.map_err(|_| bad_request("expected an action id"))?;
+    let entry = context.cluster.action(&id).await?;
+    Ok(answer::json(StatusCode::OK, &Reply::ok(entry.report())))
 }
 
 /// Returns the daemon's recent activity.
@@ -195,19 +191,16 @@ type ParsedTextOption = Result<Query<Form>, QueryRejection>;
 pub(super) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
     RawQuery(query): RawQuery,
-    planned: Result<Query<PlanParams>, QueryRejection>,
-) -> Response {
-    let Ok(Query(mut planned)) = planned else {
-        return bad_request(
-            "`back_to` must be a commit, `restore` a backup number, and `text` true or false",
-        );
-    };
+    planned: ParsedQuery<PlanParams>,
+) -> Handled {
+    let expected = "`back_to` must be a commit, `restore` a backup number, and `text` true or false";
+    let Query(mut planned) = planned.map_err(|_| bad_request(expected))?;
 
     let Some(number) = planned.restore else {
         let query = planned
             .back_to
             .map_or(ClusterQuery::plan(planned.revision), ClusterQuery::rollback);
-        return respond_with(&context, query, planned.text).await;
+        return respond(&context, query, planned.text).await;
     };
 
     // `Query` cannot parse repeated parameters.
@@ -215,28 +208,20 @@ pub(super) async fn plan(
     planned
         .path
         .extend(fields.filter(|(name, _)| name == "path").map(|(_, path)| path));
-    match planned.path.iter().map(|path| live_path(path)).collect() {
-        Ok(paths) => {
-            respond_with(
-                &context,
-                ClusterQuery::Plan(Preview::Restore {
-                    number,
-                    paths,
-                    no_backup: false,
-                }),
-                planned.text,
-            )
-            .await
-        }
-        Err(problem) => answer::problem(&problem),
-    }
+    let paths = planned.path.iter().map(|path| live_path(path));
+    let restore = Preview::Restore {
+        number,
+        paths: paths.collect::<Result<_, _>>()?,
+        no_backup: false,
+    };
+    respond(&context, ClusterQuery::Plan(restore), planned.text).await
 }
 
 /// Returns the drift from the deployed commit.
 pub(super) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
-) -> Response {
+) -> Handled {
     respond_in(&context, ClusterQuery::Drift(None), form).await
 }
 
@@ -244,7 +229,7 @@ pub(super) async fn drift(
 pub(super) async fn history(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
-) -> Response {
+) -> Handled {
     respond_in(&context, ClusterQuery::History, form).await
 }
 
@@ -253,18 +238,10 @@ pub(super) async fn deployment(
     Extension(context): Extension<Arc<RequestContext>>,
     number: Result<Path<u64>, PathRejection>,
     form: ParsedTextOption,
-) -> Response {
-    match number {
-        Ok(Path(number)) => {
-            respond_in(
-                &context,
-                ClusterQuery::Deployment(EntryName::Number(number)),
-                form,
-            )
-            .await
-        }
-        Err(_) => bad_request("expected a deployment number"),
-    }
+) -> Handled {
+    let Path(number) = number.map_err(|_| bad_request("expected a deployment number"))?;
+    let query = ClusterQuery::Deployment(EntryName::Number(number));
+    respond_in(&context, query, form).await
 }
 
 /// The znode to read.
@@ -305,58 +282,38 @@ type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 pub(super) async fn level(
     Extension(context): Extension<Arc<RequestContext>>,
     page: ParsedQuery<Page>,
-) -> Response {
-    ask_about(&context, page, |page| {
-        Ok((
-            ClusterQuery::Level(live_path(&page.place.path)?, page.after),
-            false,
-        ))
-    })
-    .await
+) -> Handled {
+    let Query(page) = page.map_err(no_path)?;
+    let path = live_path(&page.place.path)?;
+    respond(&context, ClusterQuery::Level(path, page.after), false).await
 }
 
 /// Returns a znode.
 pub(super) async fn znode(
     Extension(context): Extension<Arc<RequestContext>>,
     place: ParsedQuery<ZnodeParams>,
-) -> Response {
-    ask_about(&context, place, |place| {
-        Ok((ClusterQuery::Znode(live_path(&place.path)?), false))
-    })
-    .await
+) -> Handled {
+    let Query(place) = place.map_err(no_path)?;
+    let path = live_path(&place.path)?;
+    respond(&context, ClusterQuery::Znode(path), false).await
 }
 
 /// Returns the file, line and commit that define a znode.
 pub(super) async fn blame(
     Extension(context): Extension<Arc<RequestContext>>,
     blamed: ParsedQuery<BlameParams>,
-) -> Response {
-    ask_about(
-        &context,
-        blamed,
-        |BlameParams {
-             place,
-             key,
-             revision,
-             text,
-         }| {
-            let path = live_path(&place.path)?;
-            Ok((ClusterQuery::Blame { path, key, revision }, text))
-        },
-    )
-    .await
+) -> Handled {
+    let Query(blamed) = blamed.map_err(no_path)?;
+    let query = ClusterQuery::Blame {
+        path: live_path(&blamed.place.path)?,
+        key: blamed.key,
+        revision: blamed.revision,
+    };
+    respond(&context, query, blamed.text).await
 }
 
-async fn ask_about<T>(
-    context: &RequestContext,
-    params: ParsedQuery<T>,
-    to_query: impl FnOnce(T) -> Result<(ClusterQuery, bool), Problem>,
-) -> Response {
-    match params.map(|Query(params)| to_query(params)) {
-        Ok(Ok((query, has_text))) => respond_with(context, query, has_text).await,
-        Ok(Err(problem)) => answer::problem(&problem),
-        Err(_) => bad_request("`path` must be a znode path"),
-    }
+fn no_path(_: QueryRejection) -> Response {
+    bad_request("`path` must be a znode path")
 }
 
 /// The parameters of a search.
@@ -371,47 +328,27 @@ pub(super) struct SearchParams {
 pub(super) async fn search(
     Extension(context): Extension<Arc<RequestContext>>,
     wanted: Result<Query<SearchParams>, QueryRejection>,
-) -> Response {
+) -> Handled {
     match wanted {
         Ok(Query(wanted)) if !wanted.text.is_empty() => {
-            respond(&context, ClusterQuery::Search(wanted.text)).await
+            respond(&context, ClusterQuery::Search(wanted.text), false).await
         }
-        _ => bad_request("`text` must be a search string"),
+        _ => Err(bad_request("`text` must be a search string").into()),
     }
 }
 
-fn bad_request(reason: &str) -> Response {
-    answer::refusal(StatusCode::BAD_REQUEST, reason, None)
-}
-
-impl RequestContext {
-    /// Returns an action of the chosen cluster.
-    pub(super) async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
-        self.cluster.action(id).await
-    }
-}
-
-async fn respond(context: &RequestContext, query: ClusterQuery) -> Response {
-    respond_with(context, query, false).await
-}
-
-async fn respond_in(context: &RequestContext, query: ClusterQuery, form: ParsedTextOption) -> Response {
-    match form {
-        Ok(Query(form)) => respond_with(context, query, form.text).await,
-        Err(_) => bad_request("`text` must be true or false"),
-    }
+async fn respond_in(context: &RequestContext, query: ClusterQuery, form: ParsedTextOption) -> Handled {
+    let Query(form) = form.map_err(|_| bad_request("`text` must be true or false"))?;
+    respond(context, query, form.text).await
 }
 
 /// Answers a query; with `has_text`, includes the text that the command prints.
-async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: bool) -> Response {
-    let found = match context.reader().read(query).await {
-        Ok(found) => found,
-        Err(problem) => return answer::problem(&problem),
-    };
+async fn respond(context: &RequestContext, query: ClusterQuery, has_text: bool) -> Handled {
+    let found = context.reader().read(query).await?;
     if let Answer::Plan(plan, _) = &*found
         && let Some(failure) = plan.failure()
     {
-        return unplanned(failure);
+        return Err(unplanned(failure).into());
     }
 
     let view = View::default();
@@ -438,7 +375,7 @@ async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: b
         ))
     };
     // Render with shorter and shorter lists until the response fits the size limit.
-    fitting(with_text)
+    Ok(fitting(with_text))
 }
 
 /// Returns a response whose lists are truncated to fit the size limit.
@@ -461,13 +398,13 @@ fn written(found: &Answer, view: View, reader: &Invocation, items_max: usize) ->
     Ok(out.0)
 }
 
-/// Returns the error response for a failed plan. A missing commit is not a server error.
-fn unplanned(failure: &Failure) -> Response {
+/// Returns the problem of a failed plan. A missing commit is not a server error.
+fn unplanned(failure: &Failure) -> Problem {
     let kind = match failure.code {
         Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Kind::Absent,
         _ => Kind::Error,
     };
-    answer::problem(&Problem::of(kind, failure.clone()))
+    Problem::of(kind, failure.clone())
 }
 
 /// A string that is limited to the maximum size of a response.

@@ -29,6 +29,7 @@ use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;
 
+use super::answer::Handled;
 use super::gate::Caller;
 use super::{RequestContext, actions, answer};
 use crate::supervisor::{Cluster, Submitted};
@@ -69,37 +70,23 @@ pub(super) async fn view(Extension(context): Extension<Arc<RequestContext>>) -> 
 pub(super) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
     planned: Result<Query<PlanParams>, QueryRejection>,
-) -> Response {
-    let Ok(Query(planned)) = planned else {
-        return answer::problem(&Problem::usage(
-            "`stage` and `commit` may each be specified only once",
-        ));
-    };
-    match context.fleet_plan(&planned).await {
-        Ok((_, plan)) => answer::json(StatusCode::OK, &Reply::ok(plan)),
-        Err(problem) => answer::problem(&problem),
-    }
+) -> Handled {
+    let Query(planned) =
+        planned.map_err(|_| Problem::usage("`stage` and `commit` may each be specified only once"))?;
+    let (_, plan) = context.fleet_plan(&planned).await?;
+    Ok(answer::json(StatusCode::OK, &Reply::ok(plan)))
 }
 
 /// Returns the progress of a commit in the stages that the caller may see.
 pub(super) async fn progress(
     Extension(context): Extension<Arc<RequestContext>>,
     followed: Result<Query<CommitParams>, QueryRejection>,
-) -> Response {
-    let found = async {
-        let Query(followed) =
-            followed.map_err(|_| Problem::usage("`revision` must be specified exactly once"))?;
-        let (commit, facts) = context.followed(&followed.revision).await?;
-        Ok(CommitProgress::of(
-            &facts,
-            &facts.views(Timestamp::now()),
-            &commit,
-        ))
-    };
-    match found.await {
-        Ok(progress) => answer::json(StatusCode::OK, &Reply::ok(progress)),
-        Err(problem) => answer::problem(&problem),
-    }
+) -> Handled {
+    let Query(followed) =
+        followed.map_err(|_| Problem::usage("`revision` must be specified exactly once"))?;
+    let (commit, facts) = context.followed(&followed.revision).await?;
+    let progress = CommitProgress::of(&facts, &facts.views(Timestamp::now()), &commit);
+    Ok(answer::json(StatusCode::OK, &Reply::ok(progress)))
 }
 
 /// Handles an action on a stage or on all clusters.
@@ -108,12 +95,13 @@ pub(super) async fn post(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     body: Bytes,
-) -> Response {
-    match async { context.act(&caller, kind, actions::body(&body)?).await }.await {
-        Ok(report) if report.exit() == Exit::Done => answer::json(StatusCode::ACCEPTED, &report.reply()),
-        Ok(report) => answer::json(StatusCode::SERVICE_UNAVAILABLE, &report.reply()),
-        Err(problem) => answer::problem(&problem),
-    }
+) -> Handled {
+    let report = context.act(&caller, kind, actions::body(&body)?).await?;
+    let status = match report.exit() {
+        Exit::Done => StatusCode::ACCEPTED,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    Ok(answer::json(status, &report.reply()))
 }
 
 /// Returns the schema of the body of an action on several clusters.

@@ -6,7 +6,6 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
-use axum::response::Response;
 use futures_util::future::join_all;
 use treekeeper_model::{Problem, Revision};
 use treekeeper_promotion::{Facts, Member};
@@ -16,9 +15,10 @@ use treekeeper_report::progress::{ClusterProgress, CommitState};
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};
 use super::{Frame, commit, show};
+use crate::server::RequestContext;
+use crate::server::answer::Handled;
 use crate::server::form::{field, fields};
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 /// Clusters of a stage whose checks are shown without a click.
 const SHOWN_MAX: usize = 8;
@@ -41,16 +41,13 @@ pub(crate) async fn page(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
-) -> Response {
+) -> Handled {
     let fields = fields(&query.unwrap_or_default());
     let Some(revision) = field(&fields, "revision") else {
-        return answer::problem(&Problem::usage("`revision` must be specified"));
+        return Err(Problem::usage("`revision` must be specified").into());
     };
     let is_full = field(&fields, "full").is_some();
-    let (commit, facts) = match context.followed(revision).await {
-        Ok(found) => found,
-        Err(problem) => return answer::problem(&problem),
-    };
+    let (commit, facts) = context.followed(revision).await?;
 
     let known = commit::read(&context, vec![commit.to_string()]).await;
     let parent = known
@@ -85,7 +82,7 @@ pub(crate) async fn page(
         is_on_branch: facts.branch.age(&commit).is_some(),
         is_full,
     };
-    show(StatusCode::OK, &page)
+    Ok(show(StatusCode::OK, &page))
 }
 
 /// Returns the commit that a cluster had before this one, or has now, if its verdicts tell.

@@ -7,7 +7,6 @@ use axum::Extension;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use axum::response::Response;
 use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_model::{Revision, printable};
@@ -19,8 +18,9 @@ use super::changes::{ChangeParams, Changes};
 use super::reads::{read, read_optional};
 use super::timeline::{Row, Timeline, verdict};
 use super::{Frame, GOOD, may, show};
+use crate::server::RequestContext;
+use crate::server::answer::{Handled, bad_request};
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 /// Znodes of a backup that a page lists.
 const SAVED_SHOWN_MAX: usize = 200;
@@ -42,11 +42,8 @@ struct HistoryPage {
 pub(crate) async fn history(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-) -> Response {
-    let answer = match read(&context, ClusterQuery::History).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
+) -> Handled {
+    let answer = read(&context, ClusterQuery::History).await?;
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
     };
@@ -54,23 +51,21 @@ pub(crate) async fn history(
     let status = context.handle.snapshot().report;
     let timeline = Timeline::of(report, commits, &status);
 
-    show(
-        StatusCode::OK,
-        &HistoryPage {
-            frame: Frame::new(&context, &caller, "/history", "History"),
-            converge_ms_max: timeline
-                .rows
-                .iter()
-                .filter_map(|row| row.converge_ms)
-                .max()
-                .unwrap_or(0)
-                .max(1),
-            is_converging: status.hosts_unknown().is_none()
-                && status.has(treekeeper_status::Kind::HostsConverging),
-            timeline,
-            may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
-        },
-    )
+    let page = HistoryPage {
+        frame: Frame::new(&context, &caller, "/history", "History"),
+        converge_ms_max: timeline
+            .rows
+            .iter()
+            .filter_map(|row| row.converge_ms)
+            .max()
+            .unwrap_or(0)
+            .max(1),
+        is_converging: status.hosts_unknown().is_none()
+            && status.has(treekeeper_status::Kind::HostsConverging),
+        timeline,
+        may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
+    };
+    Ok(show(StatusCode::OK, &page))
 }
 
 /// The page of one deployment.
@@ -95,14 +90,9 @@ pub(crate) async fn deployment(
     Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
     Query(params): Query<ChangeParams>,
-) -> Response {
-    let Ok(Path(number)) = number else {
-        return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
-    };
-    let answer = match read(&context, ClusterQuery::Deployment(EntryName::Number(number))).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
+) -> Handled {
+    let Path(number) = number.map_err(|_| bad_request("expected a deployment number"))?;
+    let answer = read(&context, ClusterQuery::Deployment(EntryName::Number(number))).await?;
     let Answer::Deployment(known, plan, commits) = &*answer else {
         unreachable!("a deployment answers a question about it");
     };
@@ -134,28 +124,26 @@ pub(crate) async fn deployment(
         );
     }
 
-    show(
-        StatusCode::OK,
-        &DeploymentPage {
-            frame: Frame::new(
-                &context,
-                &caller,
-                "/history",
-                format!("Deployment {}", known.label()),
-            ),
-            row,
-            changes: Changes::of(plan, params.on(&page)),
-            reason: stored
-                .and_then(|verdict| verdict.reason.clone())
-                .or(live.map(|it| it.reason().into())),
-            notes: notes(known, plan),
-            backup: (
-                known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
-                known.backup.len().saturating_sub(SAVED_SHOWN_MAX),
-            ),
-            may_go_back,
-        },
-    )
+    let page = DeploymentPage {
+        frame: Frame::new(
+            &context,
+            &caller,
+            "/history",
+            format!("Deployment {}", known.label()),
+        ),
+        row,
+        changes: Changes::of(plan, params.on(&page)),
+        reason: stored
+            .and_then(|verdict| verdict.reason.clone())
+            .or(live.map(|it| it.reason().into())),
+        notes: notes(known, plan),
+        backup: (
+            known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
+            known.backup.len().saturating_sub(SAVED_SHOWN_MAX),
+        ),
+        may_go_back,
+    };
+    Ok(show(StatusCode::OK, &page))
 }
 
 /// Returns why the list of a deployment's changes is empty, or differs from its counts.

@@ -7,7 +7,6 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
-use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
@@ -18,9 +17,10 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::reads::read;
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
+use crate::server::RequestContext;
+use crate::server::answer::Handled;
 use crate::server::form::address;
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 /// The query parameters that filter the hosts.
 #[derive(Clone, Default, Deserialize)]
@@ -176,19 +176,14 @@ pub(crate) async fn hosts(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(filter): Query<HostFilter>,
-) -> Response {
-    let answer = match read(&context, ClusterQuery::Hosts).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
+) -> Handled {
+    let answer = read(&context, ClusterQuery::Hosts).await?;
     let Answer::Hosts(report) = &*answer else {
         unreachable!("hosts answer a question about them");
     };
     let frame = Frame::new(&context, &caller, "/hosts", "Hosts");
-    show(
-        StatusCode::OK,
-        &page(frame, report, &filter, &context.handle.snapshot().last_seen),
-    )
+    let page = page(frame, report, &filter, &context.handle.snapshot().last_seen);
+    Ok(show(StatusCode::OK, &page))
 }
 
 /// Returns one page of the hosts that match the filter; its totals count all hosts.

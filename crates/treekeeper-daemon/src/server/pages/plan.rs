@@ -6,7 +6,6 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
-use axum::response::Response;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_model::{Phrase, Revision, counted};
@@ -22,8 +21,9 @@ use super::commit::Commit;
 use super::reads::read;
 use super::steps::{Button, StepView};
 use super::{Frame, may, show};
+use crate::server::RequestContext;
+use crate::server::answer::Handled;
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 /// The page at `/plan` and `/drift`.
 #[derive(Template)]
@@ -142,7 +142,7 @@ pub(crate) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(params): Query<ChangeParams>,
-) -> Response {
+) -> Handled {
     let query = ClusterQuery::plan(None);
     page(&context, &caller, query, &params).await
 }
@@ -152,7 +152,7 @@ pub(crate) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(params): Query<ChangeParams>,
-) -> Response {
+) -> Handled {
     page(&context, &caller, ClusterQuery::Drift(None), &params).await
 }
 
@@ -162,12 +162,9 @@ async fn page(
     caller: &Caller,
     query: ClusterQuery,
     params: &ChangeParams,
-) -> Response {
+) -> Handled {
     let is_drift = matches!(query, ClusterQuery::Drift(_));
-    let answer = match read(context, query).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
+    let answer = read(context, query).await?;
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
@@ -206,23 +203,21 @@ async fn page(
         Some(button) if !may(context, caller, button.role) => (None, Some(button.role.into_str())),
         button => (button, None),
     };
-    show(
-        StatusCode::OK,
-        &PlanPage {
-            frame,
-            is_drift,
-            steps: plan
-                .steps()
-                .iter()
-                .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_sync::action::Action::Unpin)))
-                .map(|step| StepView::new(step, |role| may(context, caller, role)))
-                .collect(),
-            count: counted(plan.count(), "znode"),
-            commit,
-            outline,
-            whole: if is_part { address } else { "" },
-            button,
-            needs,
-        },
-    )
+    let page = PlanPage {
+        frame,
+        is_drift,
+        steps: plan
+            .steps()
+            .iter()
+            .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_sync::action::Action::Unpin)))
+            .map(|step| StepView::new(step, |role| may(context, caller, role)))
+            .collect(),
+        count: counted(plan.count(), "znode"),
+        commit,
+        outline,
+        whole: if is_part { address } else { "" },
+        button,
+        needs,
+    };
+    Ok(show(StatusCode::OK, &page))
 }

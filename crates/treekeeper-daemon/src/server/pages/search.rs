@@ -2,15 +2,15 @@
 
 use askama::Template;
 use axum::http::StatusCode;
-use axum::response::Response;
 use treekeeper_app::service::{Answer, Query};
 use treekeeper_report::znode::SearchReport;
 
 use super::reads::read;
 use super::{Frame, show};
+use crate::server::RequestContext;
+use crate::server::answer::Handled;
 use crate::server::form::address;
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 #[derive(Template)]
 #[template(path = "search.html")]
@@ -20,16 +20,13 @@ struct SearchPage<'a> {
 }
 
 /// Returns the managed znodes that contain a text.
-pub(super) async fn page(context: &RequestContext, caller: &Caller, text: &str) -> Response {
-    let answer = match read(context, Query::Search(text.to_owned())).await {
-        Ok(answer) => answer,
-        Err(problem) => return answer::problem(&problem),
-    };
+pub(super) async fn page(context: &RequestContext, caller: &Caller, text: &str) -> Handled {
+    let answer = read(context, Query::Search(text.to_owned())).await?;
     let Answer::Search(report) = &*answer else {
         unreachable!("hits answer a search");
     };
     let frame = Frame::new(context, caller, "/tree", "Search");
-    show(StatusCode::OK, &SearchPage { frame, report })
+    Ok(show(StatusCode::OK, &SearchPage { frame, report }))
 }
 
 impl SearchPage<'_> {

@@ -6,7 +6,6 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
-use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
@@ -24,9 +23,10 @@ use super::code::{self, LINES_MAX, Line, untabbed};
 use super::reads::{read, read_optional};
 use super::side_tree::{self, Level};
 use super::{Frame, search, show};
+use crate::server::RequestContext;
+use crate::server::answer::Handled;
 use crate::server::form::address;
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
 
 /// The tabs of a znode's page, with their labels.
 const TABS: [(&str, &str); 4] = [
@@ -112,15 +112,12 @@ pub(crate) async fn tree(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(params): Query<TreeParams>,
-) -> Response {
+) -> Handled {
     if !params.text.trim().is_empty() {
         return search::page(&context, &caller, params.text.trim()).await;
     }
 
-    let path = match live_path(if params.path.is_empty() { "/" } else { &params.path }) {
-        Ok(path) => path,
-        Err(problem) => return answer::problem(&problem),
-    };
+    let path = live_path(if params.path.is_empty() { "/" } else { &params.path })?;
     let mut tabs = TABS.into_iter().map(|(tab, _)| tab);
     let tab = tabs.find(|tab| *tab == params.tab).unwrap_or(TABS[0].0);
 
@@ -129,7 +126,7 @@ pub(crate) async fn tree(
     let (level, znode) = match (level.as_deref(), znode.as_deref()) {
         (Ok(Answer::Level(level)), Ok(Answer::Znode(znode))) => (level, znode),
         (Err(problem), _) | (_, Err(problem)) => {
-            return answer::problem(&explained(&context, &path, problem).await);
+            return Err(explained(&context, &path, problem).await.into());
         }
         _ => unreachable!("a znode answers a question about one"),
     };
@@ -159,7 +156,7 @@ pub(crate) async fn tree(
             child.value = Some(value.clone());
         }
     }
-    show(StatusCode::OK, &page)
+    Ok(show(StatusCode::OK, &page))
 }
 
 /// Adds to the error for a missing znode that git defines it.

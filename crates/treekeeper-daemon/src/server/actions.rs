@@ -8,13 +8,12 @@ use axum::http::StatusCode;
 use serde_json::{Map, Value};
 use treekeeper_app::promotion::grant::UnresolvedCommitRequest;
 use treekeeper_app::service::check_action;
-use treekeeper_controller::access::judge;
 use treekeeper_model::Problem;
 use treekeeper_report::reply::Reply;
 use treekeeper_sync::action::{ActionKind, ActionRequest};
 
 use super::answer::Handled;
-use super::gate::Caller;
+use super::gate::{Caller, forbidden};
 use super::{RequestContext, answer};
 use crate::supervisor::Submitted;
 
@@ -31,12 +30,8 @@ pub(super) async fn post(
     }
 
     // The route has checked the role for this kind of action, but its options can require a higher one.
-    if let Err(denial) = judge(
-        caller.holder.as_ref(),
-        request.action.role(),
-        &context.server_config.borrow().tokens,
-    ) {
-        return Err(answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None).into());
+    if let Err(denial) = context.authorize(caller.holder.as_ref(), request.action.role()) {
+        return Err(forbidden(&denial).into());
     }
 
     // Approving, promoting, rejecting and retrying a commit concern whole stages. Every other action, and a

@@ -14,7 +14,6 @@ use serde::Deserialize;
 use serde_json::Value;
 use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
-use treekeeper_controller::access::judge;
 use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
@@ -27,7 +26,7 @@ use treekeeper_sync::action::{PathText, Role};
 
 use super::answer::{Handled, bad_request};
 use super::form::fields;
-use super::gate::{Caller, withheld};
+use super::gate::{Caller, forbidden, withheld};
 use super::{RequestContext, answer};
 
 /// The maximum size of a response.
@@ -100,12 +99,8 @@ pub(super) async fn output(
     } else {
         Role::Viewer
     };
-    if let Err(denial) = judge(
-        caller.holder.as_ref(),
-        role,
-        &context.server_config.borrow().tokens,
-    ) {
-        return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
+    if let Err(denial) = context.authorize(caller.holder.as_ref(), role) {
+        return forbidden(&denial);
     }
 
     let found = match query {

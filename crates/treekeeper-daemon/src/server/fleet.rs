@@ -16,7 +16,7 @@ use treekeeper_app::promotion::grant::{
 };
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{SyncPreview, new_action_id};
-use treekeeper_controller::access::{AccessDenial, judge};
+use treekeeper_controller::access::AccessDenial;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{CommitAction, CommitRequest, Facts, Member, VerdictState};
@@ -300,8 +300,7 @@ impl RequestContext {
                 .as_ref()
                 .map(|holder| holder.within(stage))
                 .transpose();
-            let judged =
-                holder.and_then(|holder| judge(holder.as_ref(), role, &self.server_config.borrow().tokens));
+            let judged = holder.and_then(|holder| self.authorize(holder.as_ref(), role));
             judged.map_err(|denial: AccessDenial| Problem::of(Kind::Denied, Failure::new(denial.to_string())))
         };
         match stage {

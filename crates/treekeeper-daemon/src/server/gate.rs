@@ -350,12 +350,7 @@ enum Credentials {
 async fn credentials(context: &RequestContext, headers: &HeaderMap) -> Credentials {
     let token = headers.get(header::AUTHORIZATION).and_then(bearer);
     if let Some(token) = token {
-        let holder = context
-            .server_config
-            .borrow()
-            .tokens
-            .holder(&TokenHash::of(token))
-            .cloned();
+        let holder = context.holder_of(token);
         // An unknown token with treekeeper's prefix is invalid. Any other may be a proxy's or an OIDC token.
         if holder.is_some() || token.starts_with(PREFIX) {
             return Credentials::Token(holder.ok_or_else(|| Rejection::Invalid(WRONG.to_owned())));
@@ -427,10 +422,9 @@ fn permitted(
         Ok(if is_of_one { within } else { holder })
     });
 
-    let tokens = &context.server_config.borrow().tokens;
     match holder
         .transpose()
-        .and_then(|holder| judge(holder.as_ref(), role, tokens).map(|()| holder))
+        .and_then(|holder| context.authorize(holder.as_ref(), role).map(|()| holder))
     {
         Ok(_) if scope == RouteScope::Cluster && !context.is_chosen && !context.names_unknown_cluster => {
             let problem = Problem::usage(
@@ -446,14 +440,23 @@ fn permitted(
             in_fleet,
             ..Caller::default()
         }),
-        Err(denial @ (AccessDenial::Role { .. } | AccessDenial::Stage { .. })) => {
-            Err(answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None))
-        }
+        Err(denial @ (AccessDenial::Role { .. } | AccessDenial::Stage { .. })) => Err(forbidden(&denial)),
         Err(denial @ AccessDenial::Unknown) => Err(unauthorized(&denial.to_string())),
     }
 }
 
 impl RequestContext {
+    /// Checks that the holder of a token, or an anonymous caller, has a role.
+    pub(super) fn authorize(&self, holder: Option<&TokenHolder>, role: Role) -> Result<(), AccessDenial> {
+        judge(holder, role, &self.server_config.borrow().tokens)
+    }
+
+    /// Returns the holder of a token, if the token is configured.
+    pub(super) fn holder_of(&self, token: &str) -> Option<TokenHolder> {
+        let tokens = &self.server_config.borrow().tokens;
+        tokens.holder(&TokenHash::of(token)).cloned()
+    }
+
     /// Returns the string that distinguishes this daemon from others that a browser reaches by the same host name.
     pub(super) fn identity(&self, headers: &HeaderMap) -> String {
         let title = &self.server_config.borrow().title;
@@ -501,6 +504,11 @@ fn unauthorized(reason: &str) -> Response {
     let hint = "send a token as `Authorization: Bearer TOKEN`; the daemon's administrator can create a token \
                 with `token new`";
     challenged(answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint)))
+}
+
+/// Returns the response to a caller who lacks a role or a stage.
+pub(super) fn forbidden(denial: &AccessDenial) -> Response {
+    answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None)
 }
 
 /// Returns the response of a daemon that shows only the status to a request for more.

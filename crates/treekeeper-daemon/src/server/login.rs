@@ -8,7 +8,6 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use treekeeper_controller::access::TokenHash;
 use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Peer;
@@ -52,31 +51,16 @@ pub(super) async fn begin(
     body: String,
 ) -> Response {
     let fields = form::fields(&body);
+    let next = form::next(&fields);
     // A pasted token may have surrounding whitespace.
     let token = form::field(&fields, "token").unwrap_or_default().trim();
-    if context
-        .server_config
-        .borrow()
-        .tokens
-        .holder(&TokenHash::of(token))
-        .is_none()
-    {
+    if context.holder_of(token).is_none() {
         // The result is false once this client has exceeded its rate limit for invalid tokens.
-        return if context.count_invalid_token(peer) {
-            page(
-                &context,
-                StatusCode::UNAUTHORIZED,
-                "Invalid token.",
-                form::next(&fields),
-            )
-        } else {
-            page(
-                &context,
-                StatusCode::TOO_MANY_REQUESTS,
-                "Too many failed attempts. Try again in a minute.",
-                form::next(&fields),
-            )
-        };
+        if !context.count_invalid_token(peer) {
+            let wrong = "Too many failed attempts. Try again in a minute.";
+            return page(&context, StatusCode::TOO_MANY_REQUESTS, wrong, next);
+        }
+        return page(&context, StatusCode::UNAUTHORIZED, "Invalid token.", next);
     }
 
     // The cookie holds the encrypted token. `identity` tells apart daemons that share a host name.
@@ -84,7 +68,7 @@ pub(super) async fn begin(
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let cookie = browser::cookie(&context.identity(&headers), &session, SESSION_MAX.as_secs());
-    ([(header::SET_COOKIE, cookie)], Redirect::to(form::next(&fields))).into_response()
+    ([(header::SET_COOKIE, cookie)], Redirect::to(next)).into_response()
 }
 
 /// Ends the session of a browser.

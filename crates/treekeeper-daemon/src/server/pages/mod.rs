@@ -38,7 +38,6 @@ use std::sync::atomic::Ordering;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
-use treekeeper_controller::access::judge;
 use treekeeper_model::code::Code;
 use treekeeper_model::{CommandLine, Phrase, printable, unprintable, with_hidden};
 use treekeeper_report::hint::Invocation;
@@ -362,12 +361,7 @@ fn reload_failures(context: &RequestContext, caller: &Caller) -> Vec<String> {
 
 /// Returns whether the caller has a role.
 fn may(context: &RequestContext, caller: &Caller, role: Role) -> bool {
-    judge(
-        caller.holder.as_ref(),
-        role,
-        &context.server_config.borrow().tokens,
-    )
-    .is_ok()
+    context.authorize(caller.holder.as_ref(), role).is_ok()
 }
 
 /// Renders a page as a response.

@@ -53,22 +53,15 @@ impl Note {
 }
 
 /// The recent activities, and the channel that announces changes.
-#[derive(Debug)]
+#[derive(Debug, smart_default::SmartDefault)]
 pub(super) struct Journal {
     activities: Mutex<VecDeque<Activity>>,
     actions: Mutex<VecDeque<AuditEntry>>,
+    #[default(Signal::new(Changes::new(Timestamp::now())))]
     changes: Signal<Changes>,
 }
 
 impl Journal {
-    pub(super) fn new() -> Journal {
-        Journal {
-            activities: Mutex::default(),
-            actions: Mutex::default(),
-            changes: Signal::new(Changes::new(Timestamp::now())),
-        }
-    }
-
     /// Records an activity; the oldest is dropped if there are too many.
     pub(super) fn note(&self, note: Note) {
         let now = Timestamp::now();
@@ -170,7 +163,7 @@ mod tests {
 
     #[test]
     fn journal_keeps_the_latest_activities_with_increasing_ids() {
-        let journal = Journal::new();
+        let journal = Journal::default();
         let changes = journal.changes();
         let before = changes.get().generation();
         for number in 0..=KEPT_MAX {

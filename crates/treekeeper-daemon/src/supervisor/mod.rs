@@ -22,7 +22,6 @@ mod settings;
 use std::sync::Arc;
 
 use action_handler::ActionHandler;
-use journal::Journal;
 use logouts::Logouts;
 use process::{ObserverThreads, ThisProcess};
 use tokio::sync::mpsc::{self, Receiver};
@@ -68,7 +67,7 @@ impl Daemon {
         let process = ThisProcess {
             published,
             notices,
-            journal: Arc::new(Journal::new()),
+            journal: Arc::default(),
             measures: DaemonMetrics::new(),
             logouts: Logouts::default(),
             promoter: settings

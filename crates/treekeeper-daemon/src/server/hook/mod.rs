@@ -125,11 +125,13 @@ pub struct Hooks {
 }
 
 /// The recent deliveries, and the number of invalid signatures.
+#[derive(smart_default::SmartDefault)]
 struct RecentDeliveries {
     hasher: RandomState,
     /// Hashes of the delivery ids, oldest first.
     deliveries: VecDeque<u64>,
     wrong: u32,
+    #[default(Instant::now())]
     wrong_since: Instant,
     /// When a webhook was last listed among the activities.
     noted: Option<Instant>,
@@ -140,15 +142,6 @@ struct RecentDeliveries {
 impl Hooks {
     /// Returns a receiver that verifies webhooks with `secrets`, and compares them with the `followed` branch.
     pub fn new(secrets: HookSecrets, followed: Followed) -> Hooks {
-        let seen = RecentDeliveries {
-            hasher: RandomState::new(),
-            deliveries: VecDeque::new(),
-            wrong: 0,
-            wrong_since: Instant::now(),
-            noted: None,
-            logged: BTreeSet::new(),
-        };
-
         let counted = Family::<HookLabels, Counter>::default();
         for forge in FORGES.iter().map(|(_, forge)| *forge).chain(["other"]) {
             for verdict in HookOutcome::VARIANTS.iter().map(|it| it.into_str()) {
@@ -157,7 +150,7 @@ impl Hooks {
         }
         Hooks {
             rules: HookRules(Arc::new(RwLock::new((secrets, followed)))),
-            seen: Mutex::new(seen),
+            seen: Mutex::default(),
             counted,
         }
     }

@@ -62,6 +62,7 @@ const BAD: &str = "bad";
 const PLAIN: &str = "plain";
 
 /// The layout around a page's content: title, header and navigation.
+#[derive(Default)]
 pub(crate) struct Frame {
     pub(crate) title: String,
     /// The address of the part of the dashboard that the page belongs to.
@@ -100,9 +101,10 @@ pub(crate) struct Frame {
 }
 
 /// How an open page stays current.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) enum Renewal {
     /// The page says nothing about a cluster.
+    #[default]
     Never,
     /// The page asks for itself on news.
     OnNews,
@@ -181,26 +183,10 @@ impl Frame {
     pub(super) fn bare(prefix: &Prefix, title: &str) -> Frame {
         Frame {
             title: title.to_owned(),
-            part: "",
-            cluster: String::new(),
-            caller: None,
-            word: "",
             tone: PLAIN,
-            tags: Vec::new(),
-            invocation: Invocation::default(),
             prefix: prefix.clone(),
-            commit_names: BTreeMap::new(),
-            is_stopped: false,
-            may_stop: false,
-            has_fleet: false,
             has_hosts: true,
-            shows_only_status: false,
-            renewal: Renewal::Never,
-            address: String::new(),
-            is_stale: false,
-            git_failure: None,
-            reload_failures: Vec::new(),
-            generation: 0,
+            ..Frame::default()
         }
     }
 

@@ -38,7 +38,7 @@ const HOSTS_MAX: usize = 10;
 const LINES_MAX: usize = 10;
 
 /// The page at `/`.
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "overview.html")]
 struct Overview {
     frame: Frame,
@@ -227,18 +227,11 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         facts,
         frame,
         headline: headline.title,
-        commits: Vec::new(),
         read_at: report.observed_at().map(utc).unwrap_or_default(),
-
-        answers: Vec::new(),
 
         blockers: some(&reasons),
         conflict_lines,
         codes: report.codes().iter().map(|code| code.as_str()).collect(),
-        solr: None,
-        forms: Vec::new(),
-        incident: None,
-        steps: Vec::new(),
         reindexes: report.reindexes().iter().take(super::ROWS_MAX).cloned().collect(),
         busy: report.known.daemon.busy.clone(),
         branch: report
@@ -254,7 +247,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         total,
         converged: converged(report),
         missing: total.saturating_sub(report.hosts().len()),
-        timeline: Timeline::default(),
+        ..Overview::default()
     }
 }
 

@@ -82,6 +82,7 @@ struct Child {
 }
 
 /// A znode's definition in the files, compared with its live data.
+#[derive(Default)]
 struct Files {
     /// A one-sentence summary.
     sentence: String,
@@ -309,13 +310,7 @@ fn stat(znode: &ZnodeDetails) -> Vec<(&'static str, String)> {
 async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
     let nothing = |sentence: String| Files {
         sentence,
-        differs: false,
-        place: String::new(),
-        change: None,
-        is_change_of_file: false,
-        deployed: None,
-        rows: Vec::new(),
-        text: Vec::new(),
+        ..Files::default()
     };
 
     match read(context, ClusterQuery::Definition(path.clone()))

@@ -74,11 +74,7 @@ pub(crate) async fn notify(
 /// The notifier of one cluster.
 struct Notifier {
     handle: Handle,
-    connection: SessionOptions,
-    /// The cluster's name.
-    cluster: String,
-    invocation: Invocation,
-    repository: Repository,
+    settings: NotifierSettings,
     recipients: Vec<RecipientState>,
     client: Client,
     started: Instant,
@@ -113,13 +109,7 @@ type Delivery = (usize, Message, SendResult);
 impl Notifier {
     /// Returns an idle notifier. It opens its `store`, the outbox in ZooKeeper, only once this replica leads.
     fn new(handle: Handle, settings: NotifierSettings) -> Notifier {
-        let NotifierSettings {
-            connection,
-            cluster,
-            recipients,
-            invocation,
-            repository,
-        } = settings;
+        let recipients = settings.recipients.clone();
         let names = recipients.iter().map(|recipient| recipient.sink.name.as_str());
         handle.measures().configured(names);
 
@@ -131,10 +121,7 @@ impl Notifier {
         };
         Notifier {
             handle,
-            connection,
-            cluster,
-            invocation,
-            repository,
+            settings,
             recipients: recipients.into_iter().map(state).collect(),
             client: Client::new(Authorities::System, ANSWER_MAX),
             started: Instant::now(),
@@ -215,7 +202,7 @@ impl Notifier {
         }
         let mut store = match self.store.take() {
             Some(store) => store,
-            None => Store::open(&self.connection).await?,
+            None => Store::open(&self.settings.connection).await?,
         };
 
         // Recipients that were disabled or removed lose their queued messages, and get no new ones.
@@ -287,10 +274,10 @@ impl Notifier {
             }
 
             let channel = state.recipient.channel.clone();
-            let cluster = self.cluster.clone();
+            let cluster = self.settings.cluster.clone();
             let client = self.client.clone();
-            let invocation = self.invocation.clone();
-            let repository = self.repository.clone();
+            let invocation = self.settings.invocation.clone();
+            let repository = self.settings.repository.clone();
             sending.spawn(async move {
                 let mut message = message;
                 if let Content::News(news) = &mut message.content {

@@ -16,8 +16,6 @@ use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{Answer, Preview, Query, SyncPreview};
 use treekeeper_controller::{Promoter, Source};
 use treekeeper_engine as engine;
-use treekeeper_model::code::Code;
-use treekeeper_model::problem::Kind;
 use treekeeper_model::{Problem, Revision, phrase};
 use treekeeper_promotion::{ClusterBlocker, CommitRequest, Facts, Member};
 use treekeeper_report::audit::AuditEntry;
@@ -33,7 +31,8 @@ use treekeeper_sync::operation::Timestamp;
 use super::handle::Handle;
 use super::journal::Note;
 use super::measures::GitMetrics;
-use super::reader::Reader;
+use super::on_thread;
+use super::reader::{Reader, absent_if_unknown};
 
 /// How long a request waits for a fetch, for plans, and for the clusters that store an approval or run an action; the server answers
 /// within 5 s.
@@ -194,10 +193,7 @@ impl Fleet {
         let resolved = resolved
             .await
             .unwrap_or_else(|_| Err(Problem::error("cannot read the repository")));
-        resolved.map_err(|problem| match problem.code() {
-            Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Problem::of(Kind::Absent, problem.into()),
-            _ => problem,
-        })
+        resolved.map_err(absent_if_unknown)
     }
 
     /// Returns, for each cluster of a stage, the changes from the commit that `before` names to `commit`. With
@@ -430,12 +426,4 @@ impl Cluster {
             ))
         })
     }
-}
-
-/// Starts work on a thread of its own, because the futures of a session cannot be sent to another one.
-fn on_thread<T: Send + 'static>(
-    work: impl AsyncFnOnce() -> T + Send + 'static,
-) -> tokio::task::JoinHandle<T> {
-    let runtime = tokio::runtime::Handle::current();
-    tokio::task::spawn_blocking(move || runtime.block_on(work()))
 }

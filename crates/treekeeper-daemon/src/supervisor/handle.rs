@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::timeout;
 use treekeeper_app::operate::audit;
 use treekeeper_app::service::ClusterService;
 use treekeeper_controller::changes::Changes;
@@ -23,7 +24,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
-use super::{DaemonMetrics, Disclosure, PendingAction, Settings, Submitted};
+use super::{DaemonMetrics, Disclosure, PendingAction, Settings, Submitted, on_thread};
 
 /// How long the daemon may go without a heartbeat.
 const SILENT_MAX: Duration = Duration::from_secs(60);
@@ -136,24 +137,13 @@ impl Handle {
     pub(crate) async fn log_out(&self, id: String) {
         let logouts = self.logouts.clone();
         let connection = self.settings.borrow().syncer.connection.clone();
-        let runtime = tokio::runtime::Handle::current();
-        // The futures of a session cannot be sent to another thread.
-        let shared = tokio::task::spawn_blocking(move || {
-            let shared = runtime.block_on(async {
-                tokio::time::timeout(ANSWERED_WITHIN, logouts.add(id, &connection)).await
-            });
-            shared
-                .ok()
-                .map(|shared| shared.map_err(|error| error.to_string()))
-        });
-        if let Err(why) = shared
-            .await
-            .ok()
-            .flatten()
-            .unwrap_or_else(|| Err("ZooKeeper is not responding".to_owned()))
-        {
-            tracing::warn!(target: NOTE, "the sign-out applies only to this replica: {why}");
-        }
+        let shared = on_thread(async move || timeout(ANSWERED_WITHIN, logouts.add(id, &connection)).await);
+        let why = match shared.await {
+            Ok(Ok(Ok(()))) => return,
+            Ok(Ok(Err(error))) => error.to_string(),
+            Ok(Err(_)) | Err(_) => "ZooKeeper is not responding".to_owned(),
+        };
+        tracing::warn!(target: NOTE, "the sign-out applies only to this replica: {why}");
     }
 
     /// Submits an action, and returns once it is done or queued for the leader. Its outcome is unknown if the cluster
@@ -180,7 +170,7 @@ impl Handle {
                 .await
                 .map_err(|_| unconfirmed("before the daemon shut down"))
         };
-        let in_time = tokio::time::timeout(ANSWERED_WITHIN, carried_out).await;
+        let in_time = timeout(ANSWERED_WITHIN, carried_out).await;
         let late = |_| Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs())));
         in_time.unwrap_or_else(late).unwrap_or_else(|problem| Submitted {
             entry: entry.concluded(&(&problem).into(), Timestamp::now()),

@@ -138,3 +138,11 @@ struct PendingAction {
     /// The caller may have gone.
     answer: oneshot::Sender<Submitted>,
 }
+
+/// Starts work on a thread of its own, because the futures of a session cannot be sent to another one.
+fn on_thread<T: Send + 'static>(
+    work: impl AsyncFnOnce() -> T + Send + 'static,
+) -> tokio::task::JoinHandle<T> {
+    let runtime = tokio::runtime::Handle::current();
+    tokio::task::spawn_blocking(move || runtime.block_on(work()))
+}

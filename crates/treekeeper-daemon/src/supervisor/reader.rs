@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
@@ -28,7 +27,7 @@ use treekeeper_session::Session;
 
 use super::handle::Snapshot;
 use super::planner::Planner;
-use super::{Disclosure, Settings, limited_reads};
+use super::{Disclosure, Settings, limited_reads, on_thread};
 
 /// Queries that wait for their answers.
 const QUERIES_MAX: usize = 64;
@@ -313,10 +312,10 @@ impl Reader {
     fn start(&self, query: Query) -> AnswerReceiver {
         let (answered, answer) = watch::channel(None);
         let sources = Arc::clone(&self.sources);
-        let runtime = Handle::current();
+
         // Operations must stay on one thread; on a separate one, their computation delays no request.
-        tokio::task::spawn_blocking(move || {
-            let (answer, took) = runtime.block_on(sources.find(query));
+        on_thread(async move || {
+            let (answer, took) = sources.find(query).await;
 
             // Caching an answer for as long as it took limits the load from a repeated, expensive query.
             let good_until = Instant::now() + took;
@@ -429,15 +428,8 @@ impl Sources {
             return Ok((self.known_newest(), None));
         }
 
-        let resolved = self
-            .service
-            .resolve(Some(name), &self.closed)
-            .await
-            .map_err(|problem| match problem.code() {
-                Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Problem::of(Kind::Absent, problem.into()),
-                _ => problem,
-            });
-        *name = resolved?.to_string();
+        let resolved = self.service.resolve(Some(name), &self.closed).await;
+        *name = resolved.map_err(absent_if_unknown)?.to_string();
         Ok((self.known_newest(), None))
     }
 
@@ -530,5 +522,13 @@ impl Sources {
         let session = Session::open(&self.service.connection_options().session).await?;
         *known = Some(session.clone());
         Ok(session)
+    }
+}
+
+/// Marks the problem of resolving a name that git does not know as the caller's error, not the server's.
+pub(super) fn absent_if_unknown(problem: Problem) -> Problem {
+    match problem.code() {
+        Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Problem::of(Kind::Absent, problem.into()),
+        _ => problem,
     }
 }

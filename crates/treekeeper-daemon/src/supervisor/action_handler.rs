@@ -9,16 +9,14 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::service::{ActionResult, ClusterService, Run};
+use treekeeper_app::service::{ClusterService, Run};
 use treekeeper_controller::changes::Topic;
 use treekeeper_controller::daemon::{Controls, aborted, queue};
 use treekeeper_engine::{self as engine, Connection};
 use treekeeper_model::Problem;
 use treekeeper_process::progress::NOTE;
 use treekeeper_report::audit::AuditEntry;
-use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::{Action, ActionRequest};
-use treekeeper_sync::operation::Timestamp;
 
 use super::handle::Snapshot;
 use super::journal::Journal;
@@ -30,13 +28,6 @@ const DOING_MAX: usize = 16;
 const ENDED_WITHIN: Duration = Duration::from_millis(500);
 /// How long an answer waits for its audit entry, so that the log usually has it by then.
 const RECORDED_WITHIN: Duration = Duration::from_millis(500);
-
-/// How an action was handled.
-enum ActionHandling {
-    Queued,
-    Done(Conclusion),
-    NotDone(Conclusion, Problem),
-}
 
 /// The handler of submitted actions.
 pub(super) struct ActionHandler {
@@ -81,32 +72,23 @@ impl ActionHandler {
                 // The abort signal has receivers only while an operation runs.
                 let is_running = self.controls.aborts.has_receivers();
                 self.controls.aborts.set(());
-                Ok(ActionHandling::Done(aborted(is_running)))
+                Ok(Submitted::ended(entry.clone(), &aborted(is_running), None))
             }
             _ => match Connection::open(service.connection_options()).await {
-                Ok(opened) => take(&service, connection.insert(opened), &request, &entry.id).await,
+                Ok(opened) => take(&service, connection.insert(opened), &request, entry.clone()).await,
                 Err(error) => Err(error.into()),
             },
         };
 
-        let (entry, problem) =
-            match taken.unwrap_or_else(|problem| ActionHandling::NotDone((&problem).into(), problem)) {
-                ActionHandling::Queued => (entry, None),
-                ActionHandling::Done(ended) => (entry.concluded(&ended, Timestamp::now()), None),
-                ActionHandling::NotDone(ended, problem) => {
-                    (entry.concluded(&ended, Timestamp::now()), Some(problem))
-                }
-            };
+        let submitted = taken.unwrap_or_else(|problem| Submitted::of_problem(entry, problem));
+        let entry = submitted.entry.clone();
         self.journal.note_action(&entry);
 
         // The reply waits for the audit entry, but only briefly, so that a hanging write cannot block it.
         let (recorded, is_recorded) = oneshot::channel::<()>();
         let answering = async {
             let _ = tokio::time::timeout(RECORDED_WITHIN, is_recorded).await;
-            let _ = answer.send(Submitted {
-                entry: entry.clone(),
-                problem,
-            });
+            let _ = answer.send(submitted);
         };
         let recording = async {
             self.record(&service, connection.as_ref(), &entry).await;
@@ -134,34 +116,26 @@ async fn take(
     service: &ClusterService,
     connection: &mut Connection,
     request: &ActionRequest,
-    id: &str,
-) -> Result<ActionHandling, Problem> {
+    entry: AuditEntry,
+) -> Result<Submitted, Problem> {
     // Only the leader takes the cluster lock or can abort its operation. `queue` returns an outcome at once
     // if there is nothing to queue.
     if request.action.takes_lock() || request.action == Action::Abort {
-        return Ok(queue(connection.session(), request, id, service.section())
-            .await?
-            .map_or(ActionHandling::Queued, ActionHandling::Done));
+        return Ok(
+            match queue(connection.session(), request, &entry.id, service.section()).await? {
+                Some(conclusion) => Submitted::ended(entry, &conclusion, None),
+                None => Submitted { entry, problem: None },
+            },
+        );
     }
 
     // Any replica runs the other actions, such as a stop, without progress updates or cancellation.
     let (updates, _) = engine::updates();
-    let updates = &updates;
-    let cancel = &CancellationToken::new();
-    let ActionResult {
-        conclusion, problem, ..
-    } = Box::pin(service.perform(
-        request,
-        Some(id),
-        &mut Run {
-            connection,
-            updates,
-            cancel,
-        },
-    ))
-    .await?;
-    Ok(match problem {
-        Some(problem) => ActionHandling::NotDone(conclusion, problem),
-        None => ActionHandling::Done(conclusion),
-    })
+    let mut run = Run {
+        connection,
+        updates: &updates,
+        cancel: &CancellationToken::new(),
+    };
+    let result = Box::pin(service.perform(request, Some(&entry.id), &mut run)).await?;
+    Ok(Submitted::ended(entry, &result.conclusion, result.problem))
 }

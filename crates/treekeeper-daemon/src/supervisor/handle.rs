@@ -172,10 +172,8 @@ impl Handle {
         };
         let in_time = timeout(ANSWERED_WITHIN, carried_out).await;
         let late = |_| Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs())));
-        in_time.unwrap_or_else(late).unwrap_or_else(|problem| Submitted {
-            entry: entry.concluded(&(&problem).into(), Timestamp::now()),
-            problem: Some(problem),
-        })
+        let answered = in_time.unwrap_or_else(late);
+        answered.unwrap_or_else(|problem| Submitted::of_problem(entry, problem))
     }
 
     /// Remembers the outcome of an action that has not reached the cluster, or not in time, unless another one is known.

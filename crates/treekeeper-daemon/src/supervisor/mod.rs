@@ -32,7 +32,9 @@ use treekeeper_engine::{CacheClient, CacheRequest};
 use treekeeper_model::Problem;
 use treekeeper_promotion::HiddenNames;
 use treekeeper_report::audit::AuditEntry;
+use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::operation::Timestamp;
 
 pub use disclosure::Disclosure;
 pub use fleet::{Cluster, Fleet};
@@ -129,6 +131,19 @@ pub struct Submitted {
     pub entry: AuditEntry,
     /// Why the action was neither run nor queued.
     pub problem: Option<Problem>,
+}
+
+impl Submitted {
+    /// Returns an action that has ended now, with its problem if it was not done.
+    fn ended(entry: AuditEntry, conclusion: &Conclusion, problem: Option<Problem>) -> Submitted {
+        let entry = entry.concluded(conclusion, Timestamp::now());
+        Submitted { entry, problem }
+    }
+
+    /// Returns an action that has ended with a problem instead of a conclusion.
+    fn of_problem(entry: AuditEntry, problem: Problem) -> Submitted {
+        Submitted::ended(entry, &Conclusion::from(&problem), Some(problem))
+    }
 }
 
 /// An action that is waiting for the action handler.

@@ -11,7 +11,8 @@ use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{FilePattern, SourceFile, quoted};
 use treekeeper_sources::EncryptedFiles;
-use treekeeper_treefile::Label;
+
+use super::label::label;
 
 /// The maximum number of globs in all ACL rules of a file.
 const ACL_GLOBS_MAX: usize = 10_000;
@@ -128,11 +129,7 @@ pub(super) fn encrypted(
             suffix: suffix.map(Spanned::into_inner).unwrap_or_default(),
             // This is the directory of the repository file, which `settings_of` fills in later.
             beside: ".".to_owned(),
-            declared: Label {
-                source: Arc::clone(file),
-                span: files.span(),
-                text: String::new(),
-            },
+            declared: label(file, files.span()),
         })
     };
     keys.into_iter().map(section).collect()

@@ -71,7 +71,8 @@ fn added_files(receipt: &Receipt, revision: &Revision, mirror: &Mirror) -> Vec<S
     added.map(|change| change.entry.text().to_owned()).collect()
 }
 
-fn deployed(receipt: &Receipt) -> Option<Revision> {
+/// Returns the commit that the cluster version named before the operation.
+pub(super) fn deployed(receipt: &Receipt) -> Option<Revision> {
     receipt.before.from.as_ref().and_then(ClusterVersion::revision)
 }
 

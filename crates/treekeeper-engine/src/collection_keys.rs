@@ -10,6 +10,8 @@ use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_solr::DeclaredCollection;
 use treekeeper_treefile::{Diagnostic, Label};
 
+use super::label::label;
+
 /// The declared collections by name, each with its place.
 #[derive(Clone, Debug, Default)]
 pub struct Collections(BTreeMap<String, (DeclaredCollection, Label)>);
@@ -29,17 +31,7 @@ impl Collections {
             if all.contains_key(&name) {
                 return Err((format!("the collection {name} is declared twice"), span));
             }
-            all.insert(
-                name,
-                (
-                    collection,
-                    Label {
-                        source: Arc::clone(file),
-                        span,
-                        text: String::new(),
-                    },
-                ),
-            );
+            all.insert(name, (collection, label(file, span)));
         }
         Ok(Collections(all))
     }

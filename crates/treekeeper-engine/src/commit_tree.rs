@@ -12,7 +12,7 @@ use treekeeper_git::{
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::validation::{Checks, ValidationSummary};
 use treekeeper_sources::{
-    Assembly, DeclaredMount, Evaluated, Evaluator, ExpandedMounts, MountedFiles, NamedFiles, Rules, Vault,
+    Assembly, DeclaredMount, Evaluated, Evaluator, ExpandedMounts, MountedFiles, NamedFiles, Rules,
 };
 use treekeeper_sync::operation::{Evaluation, ValidFiles};
 use treekeeper_treefile::Diagnostic;
@@ -179,21 +179,6 @@ impl CommitReader<'_> {
         };
         let vault = self.decrypters.vault(&settings.encrypted);
         evaluator.evaluate(self, vault).map_err(failure)
-    }
-
-    /// Returns the rules extended with the value files that these tree files reference, if there are any. `vault` seals
-    /// the encrypted files.
-    pub(crate) fn with_values(
-        &mut self,
-        files: &[SourceFile],
-        vault: &mut Vault,
-    ) -> Result<Option<Rules>, Failure> {
-        let mut below = CommitFiles::new(self.mirror, self.revision, &self.limits);
-        let mut with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
-        if let Some(rules) = &mut with_values {
-            vault.replace_encrypted_values(&mut rules.files);
-        }
-        Ok(with_values)
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::{ClusterVersion, DesiredTree, Failure, FailureKind, LiveTree, Revision};
+use treekeeper_model::{DesiredTree, Failure, FailureKind, LiveTree, Revision};
 use treekeeper_session::{self as zk, ExpectedChildren};
 use treekeeper_sources::Rules;
 use treekeeper_sync::exchange::LastReading;
@@ -21,7 +21,7 @@ use treekeeper_sync::operation::{
 };
 
 use super::after_operation::{check_backup_access, note_missed, restricted};
-use super::annotate::{annotate, needs_annotation};
+use super::annotate::{annotate, deployed, needs_annotation};
 use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
 use super::request_size::dropped;
@@ -279,12 +279,7 @@ impl Driver<'_> {
             return;
         };
         if let (Some(branch), Some(commit)) = (receipt.fetched.branch.clone(), receipt.revision.clone()) {
-            let deployed = receipt
-                .before
-                .from
-                .as_ref()
-                .and_then(ClusterVersion::revision)
-                .unwrap_or(commit);
+            let deployed = deployed(receipt).unwrap_or(commit);
             let note = git.run(move |source| source.unfollowed_note(&branch, &deployed));
             if let Some(Ok(note)) = self.cancel.run_until_cancelled(note).await {
                 receipt.fetched.unfollowed = note;

@@ -29,6 +29,7 @@ mod file_effects;
 mod file_values;
 mod git_thread;
 mod intervene;
+mod label;
 mod live;
 mod mounts;
 mod prefetch;

@@ -15,10 +15,13 @@ use std::thread;
 use treekeeper_git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 use treekeeper_model::SourceFile;
 use treekeeper_process::progress::{Amount, Progress};
-use treekeeper_sources::{Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules};
+use treekeeper_sources::{
+    Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules, Vault,
+};
 use treekeeper_treefile::budget::Budget;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
+use super::file_values::with_file_values;
 use super::mounts::{list_mounts_within, read_mounted, within};
 use super::settings::{RepositorySettings, settings_of};
 
@@ -46,14 +49,8 @@ impl CommitReader<'_> {
 
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let budget = &Budget::new(self.rules.layer_limits.expanded_bytes);
-        let with_values = self.with_values(&texts, &mut vault).ok()?;
         let mut edits = Edits {
-            files: evaluate_each(
-                texts,
-                with_values.as_ref().unwrap_or(self.rules),
-                budget,
-                progress,
-            )?,
+            files: self.evaluate_texts(texts, &mut vault, budget, progress)?,
             ..Edits::default()
         };
         let mut mounts = ExpandedMounts::default();
@@ -120,13 +117,7 @@ impl CommitReader<'_> {
             self.rules.layer_limits.expanded_bytes,
             known.desired.expanded_bytes,
         );
-        let with_values = self.with_values(&texts, &mut vault).ok()?;
-        let files = evaluate_each(
-            texts,
-            with_values.as_ref().unwrap_or(self.rules),
-            budget,
-            &Progress::default(),
-        )?;
+        let files = self.evaluate_texts(texts, &mut vault, budget, &Progress::default())?;
         // An unchanged tree file may name the same value files, which makes even their first use here a copy.
         let value_bytes = self.mirror.take_bytes_below();
         budget.spend(value_bytes).ok()?;
@@ -164,6 +155,23 @@ impl CommitReader<'_> {
             bytes,
             passed,
         )
+    }
+
+    /// Evaluates tree files with the values of the files that they name; `None` after any error. `vault` seals
+    /// the encrypted value files.
+    fn evaluate_texts(
+        &mut self,
+        texts: Vec<SourceFile>,
+        vault: &mut Vault,
+        budget: &Budget,
+        progress: &Progress,
+    ) -> Option<Vec<EvaluatedFile>> {
+        let mut below = CommitFiles::new(self.mirror, self.revision, &self.limits);
+        let Some(mut rules) = with_file_values(self.rules, texts.iter(), &mut below).ok()? else {
+            return evaluate_each(texts, self.rules, budget, progress);
+        };
+        vault.replace_encrypted_values(&mut rules.files);
+        evaluate_each(texts, &rules, budget, progress)
     }
 
     /// Validates the tree; `None` if it is invalid. `passed` is an earlier tree that has passed the same

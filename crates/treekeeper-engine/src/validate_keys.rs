@@ -10,7 +10,8 @@ use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_sources::validation::Rule;
-use treekeeper_treefile::Label;
+
+use super::label::label;
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.
 const RULES_MAX: usize = 1_000;
@@ -38,11 +39,6 @@ pub(super) fn rules(
         ));
     }
 
-    let label = |span| Label {
-        source: Arc::clone(file),
-        span,
-        text: String::new(),
-    };
     let glob = |key: &str, text: &Spanned<String>| {
         Glob::parse(text.get_ref()).map_err(|error| (format!("in `{key}`: {error}"), text.span()))
     };
@@ -80,8 +76,8 @@ pub(super) fn rules(
                 .map(|it| glob("exclude", it))
                 .collect::<Result<_, _>>()?,
             format,
-            schema: schema.map(|schema| (schema.get_ref().clone(), label(schema.span()))),
-            declared: label(paths.span()),
+            schema: schema.map(|schema| (schema.get_ref().clone(), label(file, schema.span()))),
+            declared: label(file, paths.span()),
         })
     };
     keys.into_iter().map(rule).collect()

@@ -6,7 +6,9 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use treekeeper_model::SourceFile;
 use treekeeper_sources::validation::wildcard_warning;
-use treekeeper_treefile::{Diagnostic, Label};
+use treekeeper_treefile::Diagnostic;
+
+use super::label::label;
 
 /// The keys whose values are lists of globs.
 const KEYS: [&str; 6] = ["create_only", "exclude", "files", "ignore", "paths", "protect"];
@@ -18,14 +20,7 @@ pub(super) fn warnings(file: &Arc<SourceFile>, text: &str) -> Vec<Diagnostic> {
         collect(table.get_ref(), &mut globs);
     }
     globs.sort_by_key(|glob| glob.span().start);
-    let warning = |glob: Spanned<String>| {
-        let label = Label {
-            source: Arc::clone(file),
-            span: glob.span(),
-            text: String::new(),
-        };
-        wildcard_warning(glob.get_ref(), label)
-    };
+    let warning = |glob: Spanned<String>| wildcard_warning(glob.get_ref(), label(file, glob.span()));
     globs.into_iter().filter_map(warning).collect()
 }
 

@@ -24,6 +24,7 @@ use treekeeper_sync::operation::{
 };
 
 use super::Driver;
+use crate::RepositorySource;
 use crate::approve::approve;
 use crate::connection::compute_digest_in_background;
 use crate::request_size::check_largest_write;
@@ -112,6 +113,15 @@ impl Driver<'_> {
             })
         })
     }
+
+    /// Performs a request that only runs a task on the git thread.
+    fn ask_git<T: Send + 'static>(
+        &mut self,
+        step: Step,
+        task: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
+    ) -> Pending<'_, T> {
+        self.perform(step, async move |driver| driver.git()?.run(task).await)
+    }
 }
 
 impl Shell for Driver<'_> {
@@ -153,12 +163,7 @@ impl Shell for Driver<'_> {
         let step = Step::new(format!(
             "checking that {target:.12} descends from the deployed commit {deployed:.12}"
         ));
-        self.perform(step, async move |driver| {
-            driver
-                .git()?
-                .run(move |source| source.relation(&deployed, &target))
-                .await
-        })
+        self.ask_git(step, move |source| source.relation(&deployed, &target))
     }
 
     fn list_between(
@@ -170,34 +175,21 @@ impl Shell for Driver<'_> {
         let step = Step::new(format!(
             "listing the commits between {deployed:.12} and {target:.12}"
         ));
-        self.perform(step, async move |driver| {
-            driver
-                .git()?
-                .run(move |source| source.between(&deployed, &target, commits_max))
-                .await
+        self.ask_git(step, move |source| {
+            source.between(&deployed, &target, commits_max)
         })
     }
 
     fn first_parent(&mut self, commit: Revision) -> Pending<'_, Option<Revision>> {
         let step = Step::new(format!("finding the parent of {commit:.12}"));
-        self.perform(step, async move |driver| {
-            driver
-                .git()?
-                .run(move |source| source.first_parent(&commit))
-                .await
-        })
+        self.ask_git(step, move |source| source.first_parent(&commit))
     }
 
     fn edited_files(&mut self, old: Revision, new: Revision) -> Pending<'_, Option<Vec<String>>> {
         let step = Step::new(format!(
             "listing the files that differ between {old:.12} and {new:.12}"
         ));
-        self.perform(step, async move |driver| {
-            driver
-                .git()?
-                .run(move |source| source.edited_files(&old, &new))
-                .await
-        })
+        self.ask_git(step, move |source| source.edited_files(&old, &new))
     }
 
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation> {

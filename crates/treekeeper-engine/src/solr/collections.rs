@@ -47,16 +47,7 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
     }
 
     // A `state.json` can have a megabyte, so they are not read in batches.
-    let tree = Tree::new(LiveNode::unread());
-    let scope = Scope::new(states, nodes);
-    observe_more(
-        session,
-        tree,
-        &scope,
-        ReadMethod::Single,
-        &ExpectedChildren::default(),
-    )
-    .await
+    read_singly(session, &Scope::new(states, nodes)).await
 }
 
 /// Reads the live nodes and the state of one collection.
@@ -70,14 +61,14 @@ pub(super) async fn read_collection(
         vec![root.join("live_nodes"), collection.join("state.json")],
         vec![collection],
     );
-    observe_more(
-        session,
-        Tree::new(LiveNode::unread()),
-        &scope,
-        ReadMethod::Single,
-        &ExpectedChildren::default(),
-    )
-    .await
+    read_singly(session, &scope).await
+}
+
+/// Reads a scope with one request for each znode.
+async fn read_singly(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
+    let tree = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
+    observe_more(session, tree, scope, ReadMethod::Single, &expected).await
 }
 
 /// Reads the znodes that the check of a plan needs. A configset within `uncached`, the scope and tree that the plan

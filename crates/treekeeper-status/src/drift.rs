@@ -1,7 +1,5 @@
 //! The drift of the live tree from the deployed commit, and the commit that serves as the baseline.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
@@ -19,21 +17,28 @@ pub enum Drift {
     Unknown(UnknownDrift),
 }
 
-/// Why the difference between the live tree and the deployed commit is unknown.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Why the difference between the live tree and the deployed commit is unknown; it displays as the end of a sentence.
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
 pub enum UnknownDrift {
     /// No comparison has run yet.
+    #[strum(to_string = "the tree has not been compared yet")]
     NotCompared,
     /// A sync has batches left.
+    #[strum(to_string = "a sync is incomplete")]
     Incomplete,
+    #[strum(to_string = "no commit is deployed")]
     NothingDeployed,
     /// There is no repository that could hold the commit.
+    #[strum(to_string = "no repository is configured (--url)")]
     NoRepository,
     /// The commit would be refused.
+    #[strum(to_string = "the deployed commit cannot be planned")]
     Unplannable,
     /// Reading failed for this reason; safe to print.
+    #[strum(to_string = "{0}")]
     Failed(String),
     /// The repository does not have the commit, as after a force push; the message is safe to print.
+    #[strum(to_string = "{0}")]
     Removed(String),
 }
 
@@ -41,20 +46,6 @@ impl UnknownDrift {
     /// Returns the reason for a comparison that other syncs have overtaken.
     pub fn overtaken() -> UnknownDrift {
         UnknownDrift::Failed(OVERTAKEN.to_owned())
-    }
-}
-
-impl fmt::Display for UnknownDrift {
-    /// Writes the end of a sentence.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            UnknownDrift::NotCompared => "the tree has not been compared yet",
-            UnknownDrift::Incomplete => "a sync is incomplete",
-            UnknownDrift::NothingDeployed => "no commit is deployed",
-            UnknownDrift::NoRepository => "no repository is configured (--url)",
-            UnknownDrift::Unplannable => "the deployed commit cannot be planned",
-            UnknownDrift::Failed(why) | UnknownDrift::Removed(why) => why,
-        })
     }
 }
 

@@ -8,7 +8,8 @@ use treekeeper_sync::intervention::{Ending, Refusal};
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 
 /// The exit codes, one table for all commands (docs/reference/exit-codes.md).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
+#[repr(u8)]
 pub enum Exit {
     /// Done, or in sync.
     Done = 0,
@@ -39,23 +40,11 @@ pub enum Exit {
 impl Exit {
     /// Returns the exit code with this number; any other number is an error.
     pub fn from_number(number: u8) -> Exit {
-        let known = [
-            Exit::Done,
-            Exit::Differences,
-            Exit::Refused,
-            Exit::NotConverged,
-            Exit::Stopped,
-            Exit::LockHeld,
-            Exit::Stale,
-            Exit::Unknown,
-            Exit::Unhealthy,
-            Exit::Paused,
-            Exit::Usage,
-        ];
-        known
-            .into_iter()
-            .find(|exit| *exit as u8 == number)
-            .unwrap_or(Exit::Error)
+        match Exit::from_repr(number) {
+            // A signal ends only the process that receives it.
+            Some(Exit::Interrupted | Exit::Terminated) | None => Exit::Error,
+            Some(exit) => exit,
+        }
     }
 
     /// Returns the exit code of an operation.

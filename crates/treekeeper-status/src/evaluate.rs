@@ -181,11 +181,7 @@ fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
     };
 
     let mut all = Vec::new();
-    if let Some(verdict) = reading
-        .verdict
-        .as_ref()
-        .filter(|verdict| verdict.state == VerdictState::Failed)
-    {
+    if let Some(verdict) = reading.verdict_in(VerdictState::Failed) {
         // A force push can remove the failed commit, after which the cluster has everything that it should.
         let is_at_tip = known.git.newest.is_some() && !known.is_behind() && known.stage.held_back.is_empty();
         let boxed = Box::new(verdict.clone());
@@ -242,10 +238,7 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
         .and_then(|state| state.undone_deployment());
     // Broken hosts do not explain the failure of an older commit, or a failed health check.
     let explains_failure = |commit: &Revision| {
-        let failed = reading
-            .verdict
-            .as_ref()
-            .filter(|it| it.state == VerdictState::Failed);
+        let failed = reading.verdict_in(VerdictState::Failed);
         failed.is_none_or(|verdict| verdict.commit == *commit && verdict.has_failed_on_hosts())
     };
     if all.is_empty() && undone.is_some_and(|it| it.have_hosts_failed_again && explains_failure(&it.commit)) {
@@ -363,11 +356,7 @@ fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> 
             },
         );
     }
-    if let Some(verdict) = reading
-        .verdict
-        .as_ref()
-        .filter(|verdict| verdict.state == VerdictState::Watching)
-    {
+    if let Some(verdict) = reading.verdict_in(VerdictState::Watching) {
         let verdict = Box::new(verdict.clone());
         all.push(if verdict.overdue || (!has_daemon && verdict.is_check_late()) {
             Condition::Overdue(verdict)

@@ -168,7 +168,7 @@ impl ReadingWithDrift {
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
     /// sync of it is refused, also at the same commit.
     pub fn with_files(self, ours: Option<&Meaning>) -> ReadingWithDrift {
-        let state = self.observation.cluster.state.state();
+        let state = self.cluster().state.state();
         let differs = ours.and_then(|ours| Some((state?.other_meaning(ours)?, ours)));
         let files = differs.map(|(recorded, ours)| {
             let (recorded, ours) = recorded.against(ours);
@@ -179,18 +179,19 @@ impl ReadingWithDrift {
 
     /// Returns a transaction that the reading includes; it may include later ones.
     pub fn zxid(&self) -> Option<Zxid> {
-        self.observation.cluster.hosts_node.as_ref()?.zxid
+        self.cluster().hosts_node.as_ref()?.zxid
     }
 
     /// Returns the verdict on the cluster's commit if that has failed, or on the commit whose rollback has not helped.
     pub fn failure(&self) -> Option<&Verdict> {
-        let verdict = self
-            .verdict
-            .as_ref()
-            .filter(|it| it.state == VerdictState::Failed);
-        verdict.filter(|it| {
-            Some(&it.commit) == self.observation.cluster.current().as_ref() || it.still_unhealthy.is_some()
+        self.verdict_in(VerdictState::Failed).filter(|it| {
+            Some(&it.commit) == self.cluster().current().as_ref() || it.still_unhealthy.is_some()
         })
+    }
+
+    /// Returns the newest verdict if it is in this state.
+    pub(crate) fn verdict_in(&self, state: VerdictState) -> Option<&Verdict> {
+        self.verdict.as_ref().filter(|verdict| verdict.state == state)
     }
 
     /// Returns whether any host is missing, or is not known to have converged without an error.
@@ -204,7 +205,7 @@ impl ReadingWithDrift {
 
     /// Returns whether a sync has batches left.
     pub fn is_applying(&self) -> bool {
-        self.observation.cluster.state.is_applying()
+        self.cluster().state.is_applying()
     }
 
     /// Returns whether a process holds the lock, or runs the owed steps.
@@ -216,18 +217,17 @@ impl ReadingWithDrift {
 
     /// Returns whether `/hosts` or the state cannot be understood.
     pub(crate) fn is_broken(&self) -> bool {
-        self.observation.cluster.version().is_err() || self.observation.cluster.state.fault().is_some()
+        self.cluster().version().is_err() || self.cluster().state.fault().is_some()
     }
 
     /// Returns whether hosts are told to run something other than the deployed commit.
     pub fn names_another_version(&self) -> bool {
         let named = self
-            .observation
-            .cluster
+            .cluster()
             .version()
             .ok()
             .and_then(|version| version.revision());
-        !self.stopped && !self.paused && self.commit.is_some() && named != self.observation.cluster.deployed()
+        !self.stopped && !self.paused && self.commit.is_some() && named != self.cluster().deployed()
     }
 
     /// Returns `/hosts` and the state, as they were read.

@@ -27,11 +27,14 @@ pub struct Configset {
 }
 
 /// A file without which Solr cannot load a core.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub enum EssentialFile {
+    #[strum(to_string = "solrconfig.xml")]
     Config,
+    #[strum(to_string = "a schema")]
     Schema,
     /// The schema that Solr has converted from `schema.xml`. Solr would convert it again, but may then load a cached one.
+    #[strum(to_string = "its managed schema")]
     ManagedSchema,
 }
 
@@ -55,7 +58,8 @@ pub struct NeededReload {
 }
 
 /// A plan's deletion of an essential file from a configset that is, or may be, in use.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the plan leaves {} without {loses}, and {users}", printable(.configset.as_str()))]
 pub struct BrokenConfigset {
     pub configset: ZnodePath,
     pub loses: EssentialFile,
@@ -160,28 +164,6 @@ pub fn named(collections: &[String]) -> String {
     let names: Vec<_> = collections.iter().map(|name| printable(name)).collect();
     let plural = if names.len() == 1 { "" } else { "s" };
     format!("the collection{plural} {}", listed(&names, NAMED_REVIEW_MAX))
-}
-
-impl fmt::Display for EssentialFile {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            EssentialFile::Config => CONFIG_FILE,
-            EssentialFile::Schema => "a schema",
-            EssentialFile::ManagedSchema => "its managed schema",
-        })
-    }
-}
-
-impl fmt::Display for BrokenConfigset {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = printable(self.configset.as_str());
-        let loses = self.loses;
-        write!(
-            formatter,
-            "the plan leaves {path} without {loses}, and {}",
-            self.users
-        )
-    }
 }
 
 impl fmt::Display for ConfigsetUsers {

@@ -40,7 +40,8 @@ pub enum SolrErrorKind {
 }
 
 /// One line that Solr has sent. It can quote a file of the configset, including its secrets.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub struct SolrMessage {
     /// Safe to print once it is masked.
     pub text: String,
@@ -113,12 +114,6 @@ impl fmt::Display for SolrError {
             Some(message) => write!(formatter, "{}: {message}", self.summary),
             None => formatter.write_str(&self.summary),
         }
-    }
-}
-
-impl fmt::Display for SolrMessage {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)
     }
 }
 

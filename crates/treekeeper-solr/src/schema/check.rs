@@ -186,38 +186,21 @@ impl SchemaCheck {
             let users = &self.users.collections;
             findings = load.findings(users, &self.names_of(users));
         }
-        for (
-            (
-                SchemaChange {
-                    effect,
-                    cause,
-                    is_assumed,
-                    ..
-                },
-                holders,
-            ),
-            fields,
-        ) in groups
-        {
+        for ((change, holders), fields) in groups {
+            let effect = change.effect;
             let users = Vec::from_iter(holders.users.clone());
             let evidence = (indexes.is_some() && effect.depends_on_index()).then_some(&holders);
             let harm = effect.sentence(fields.len(), evidence, &self.names_of(&users));
-            let message = format!("{}: {cause}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
+
             let breaks_index = (self.assumes_index || (self.may_block && !holders.is_empty()))
-                && !is_assumed
+                && !change.is_assumed
                 && effect.kind() == FindingKind::Index;
             findings.push(SchemaFinding {
-                configset: self.configset.as_str().to_owned(),
-                kind: effect.kind(),
                 is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
                 is_solr_unconfigured: indexes.is_some_and(|it| it.is_solr_unconfigured),
                 blocks: breaks_index,
                 collections: evidence.map_or(users, Holders::all),
-                message: printable(&message).into_owned(),
-                harm,
-                unused_allowances: Vec::new(),
-                fields,
-                change: cause,
+                ..SchemaFinding::new(&self.configset, effect, fields, change.cause, harm)
             });
         }
         findings.extend(self.not_checked());
@@ -245,7 +228,7 @@ impl SchemaCheck {
             changes.push(BreakingChange {
                 unconfirmed: &collections - &holders,
                 collections,
-                formats: comparison.old_formats(fields),
+                formats: comparison.old.formats(fields),
                 kind: Kind::Sync,
                 commit: None,
             });
@@ -270,7 +253,7 @@ impl SchemaCheck {
                 changes.push(BreakingChange {
                     collections,
                     unconfirmed: BTreeSet::new(),
-                    formats: comparison.old_analyses(fields),
+                    formats: comparison.old.analyses(fields),
                     kind: Kind::Sync,
                     commit: None,
                 });

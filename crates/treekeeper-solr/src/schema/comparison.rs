@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::reindex::Formats;
-
 use super::definition::Schema;
 use super::field::{Family, Field};
 use super::finding::{Contradiction, Effect, FindingKind, Holders, SchemaChange};
@@ -29,7 +27,7 @@ pub(super) struct Comparison {
     pub unjudged: BTreeSet<String>,
     /// The file of the new schema.
     file: String,
-    old: Schema,
+    pub old: Schema,
     new: Schema,
     changes: BTreeSet<SchemaChange>,
 }
@@ -181,11 +179,6 @@ impl Comparison {
         (collections, fields)
     }
 
-    /// Returns the formats of these fields in the old schema.
-    pub(crate) fn old_formats(&self, fields: BTreeSet<String>) -> Formats {
-        self.old.formats(fields)
-    }
-
     /// Returns the fields and the new `copyField` rules whose terms old documents lack.
     pub(crate) fn analyzed_differently(&self) -> BTreeSet<String> {
         let subjects = |effect| {
@@ -199,11 +192,6 @@ impl Comparison {
         let mut all = subjects(Effect::NeedsReindex);
         all.extend(rules.map(|(source, destination)| format!("{source}{COPIED_TO}{destination}")));
         all
-    }
-
-    /// Returns how the old schema makes the terms of these fields and rules.
-    pub(crate) fn old_analyses(&self, fields: BTreeSet<String>) -> Formats {
-        self.old.analyses(fields)
     }
 
     /// Returns whether segments show the change of a field.

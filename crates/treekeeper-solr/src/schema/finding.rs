@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::{Phrase, ZnodePath, listed, phrase};
+use treekeeper_model::{Phrase, ZnodePath, listed, phrase, printable};
 
 use crate::xml::Element;
 
@@ -112,6 +112,30 @@ pub(super) struct Holders {
 }
 
 impl SchemaFinding {
+    /// Returns a finding that blocks nothing and names no collection yet.
+    pub(super) fn new(
+        configset: &ZnodePath,
+        effect: Effect,
+        fields: Vec<String>,
+        change: String,
+        harm: Phrase,
+    ) -> SchemaFinding {
+        let message = format!("{}: {change}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
+        SchemaFinding {
+            configset: configset.as_str().to_owned(),
+            kind: effect.kind(),
+            fields,
+            change,
+            collections: Vec::new(),
+            blocks: false,
+            is_unconfirmed: false,
+            is_solr_unconfigured: false,
+            message: printable(&message).into_owned(),
+            harm,
+            unused_allowances: Vec::new(),
+        }
+    }
+
     /// Returns the name of the configset.
     pub fn configset_name(&self) -> &str {
         self.configset.rsplit('/').next().unwrap_or_default()

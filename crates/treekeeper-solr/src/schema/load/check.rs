@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{
-    Affected, DesiredTree, FileFinding, Fingerprint, Phrase, ZnodePath, listed, printable,
-};
+use treekeeper_model::{Affected, DesiredTree, FileFinding, Fingerprint, Phrase, ZnodePath, printable};
 
-use super::{Faults, Inspection, UsedConfigset};
+use super::{Inspection, KnownFaults, UsedConfigset};
 use crate::configsets::ConfigsetUsers;
 use crate::documents::Documents;
 use crate::rules::CheckRules;
-use crate::schema::finding::{Effect, FINDING_NAMES_MAX, FindingKind, SchemaChange, SchemaFinding};
+use crate::schema::finding::{Effect, FindingKind, SchemaChange, SchemaFinding};
 use crate::xml::{FileSet, path_of};
 
 /// The faults of a planned configset.
@@ -55,11 +53,11 @@ impl LoadCheck {
             }),
         };
 
-        let Faults(found) = inspection.faults(planned, live);
+        let found = inspection.faults(planned, live);
         if found.is_empty() {
             return None;
         }
-        let older = inspection.faults(live, live).known();
+        let older = KnownFaults::of(&inspection.faults(live, live));
         let faults = found.into_iter().map(|change| Fault {
             is_written: !older.may_include(&change),
             blocks: false,
@@ -92,7 +90,7 @@ impl LoadCheck {
             return Vec::new();
         }
 
-        let older = self.inspection.faults(&earlier, &live).known();
+        let older = KnownFaults::of(&self.inspection.faults(&earlier, &live));
         self.faults
             .iter()
             .filter(|fault| fault.may_block(self.is_reloaded) && older.may_include(&fault.change))
@@ -132,19 +130,11 @@ impl LoadCheck {
         for ((is_warning, effect, cause), subjects) in groups {
             let fields = Vec::from_iter(subjects);
             let harm = effect.sentence(fields.len(), None, names);
-            let message = format!("{}: {cause}. {harm}.", listed(&fields, FINDING_NAMES_MAX));
+
             findings.push(SchemaFinding {
-                configset: self.configset.as_str().to_owned(),
-                kind: effect.kind(),
-                fields,
-                change: cause.clone(),
                 collections: collections.to_vec(),
                 blocks: !is_warning,
-                is_unconfirmed: false,
-                is_solr_unconfigured: false,
-                message: printable(&message).into_owned(),
-                harm,
-                unused_allowances: Vec::new(),
+                ..SchemaFinding::new(&self.configset, effect, fields, cause.clone(), harm)
             });
         }
         findings

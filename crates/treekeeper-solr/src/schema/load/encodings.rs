@@ -2,7 +2,7 @@
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
-use super::AT_LINE;
+use super::fault_at_line;
 use crate::overlay::JSON_FILES;
 use crate::schema::analyzer::component_name;
 use crate::schema::finding::{Effect, SchemaChange};
@@ -150,11 +150,7 @@ pub(super) fn of_xml(file: &str, data: &[u8]) -> Decoding {
 /// Returns the fault of a file that is UTF-8 only in its `valid` start.
 fn not_utf8(file: &str, valid: &[u8]) -> SchemaChange {
     let line = valid.split(|byte| *byte == b'\n').count();
-    SchemaChange::new(
-        Effect::FailsToLoad,
-        file,
-        format!("not valid UTF-8{AT_LINE}{line}"),
-    )
+    fault_at_line(file, "not valid UTF-8", line)
 }
 
 fn declared_label(text: &str) -> Option<&str> {

@@ -58,30 +58,30 @@ struct UsedConfigset {
     ownership: Ownership,
 }
 
-/// The faults of one version of a configset.
-struct Faults(BTreeSet<SchemaChange>);
-
 /// The subject and the cause of each fault of a version, without its line.
 struct KnownFaults {
     all: BTreeSet<(String, String)>,
     has_malformed_file: bool,
 }
 
-impl Faults {
-    fn known(&self) -> KnownFaults {
-        let all = BTreeSet::from_iter(self.0.iter().map(without_line));
+impl KnownFaults {
+    fn of(faults: &BTreeSet<SchemaChange>) -> KnownFaults {
+        let all = BTreeSet::from_iter(faults.iter().map(without_line));
         KnownFaults {
             has_malformed_file: all.iter().any(|(_, cause)| cause == MALFORMED),
             all,
         }
     }
-}
 
-impl KnownFaults {
     /// Returns whether the version has a fault at any line, or may have it behind malformed XML.
     fn may_include(&self, fault: &SchemaChange) -> bool {
         self.has_malformed_file || self.all.contains(&without_line(fault))
     }
+}
+
+/// Returns the fault of a file that Solr cannot load because of one line.
+fn fault_at_line(file: &str, cause: &str, line: usize) -> SchemaChange {
+    SchemaChange::new(Effect::FailsToLoad, file, format!("{cause}{AT_LINE}{line}"))
 }
 
 fn without_line(fault: &SchemaChange) -> (String, String) {
@@ -91,7 +91,7 @@ fn without_line(fault: &SchemaChange) -> (String, String) {
 
 impl Inspection {
     /// Returns the faults of a version. A missing file is a fault if the `live` version has it, or certainly lacks it.
-    fn faults(&self, documents: &Documents, live: &Documents) -> Faults {
+    fn faults(&self, documents: &Documents, live: &Documents) -> BTreeSet<SchemaChange> {
         let readable = documents
             .files
             .0
@@ -133,7 +133,7 @@ impl Inspection {
                 .filter(|it| it.fault.effect == Effect::FailsToLoad && it.element.variables.is_empty());
             found.extend(certain.map(|it| it.fault));
         }
-        Faults(found)
+        found
     }
 
     /// Returns whether a file would be among the live ones if the cluster had it.
@@ -252,18 +252,9 @@ fn malformed(documents: &Documents, file: &str) -> Vec<SchemaChange> {
             && !error.is_of_limits
         {
             // The parser's message can quote a secret.
-            let line = document
-                .text
-                .bytes()
-                .take(error.at)
-                .filter(|byte| *byte == b'\n')
-                .count()
-                + 1;
-            return vec![SchemaChange::new(
-                Effect::FailsToLoad,
-                file,
-                format!("{MALFORMED}{AT_LINE}{line}"),
-            )];
+            let before = document.text.bytes().take(error.at);
+            let line = before.filter(|byte| *byte == b'\n').count() + 1;
+            return vec![fault_at_line(file, MALFORMED, line)];
         }
     }
     let parts = documents.xml(file).malformed.iter();

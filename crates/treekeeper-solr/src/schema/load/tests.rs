@@ -22,7 +22,7 @@ fn faults(live: &[(&str, &[u8])], planned: &[(&str, &[u8])]) -> String {
         is_removable: false,
         in_use: None,
     };
-    let Faults(found) = inspection.faults(&documents(planned), &documents(live));
+    let found = inspection.faults(&documents(planned), &documents(live));
     let line = |it: &SchemaChange| format!("{:?}: {}: {}\n", it.effect, it.subject, it.cause);
     found.iter().map(line).collect()
 }

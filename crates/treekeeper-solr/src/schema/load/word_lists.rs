@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::AT_LINE;
+use super::fault_at_line;
 use crate::schema::analyzer::component_name;
-use crate::schema::finding::{Effect, SchemaChange};
+use crate::schema::finding::SchemaChange;
 use crate::xml::Element;
 
 /// Returns why a line cannot be parsed. The set has the keys of the earlier lines.
@@ -39,11 +39,7 @@ pub(super) fn fault(component: &Element, files: &str, file: &str, data: &[u8]) -
     let lines = (1..).zip(text.split(['\n', '\r']));
     let mut rules = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
     let (number, cause) = rules.find_map(|(number, line)| Some((number, parser(line, &mut keys)?)))?;
-    Some(SchemaChange::new(
-        Effect::FailsToLoad,
-        file,
-        format!("{cause}{AT_LINE}{number}"),
-    ))
+    Some(fault_at_line(file, cause, number))
 }
 
 fn synonym(line: &str, _: &mut BTreeSet<String>) -> Option<&'static str> {

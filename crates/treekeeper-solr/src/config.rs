@@ -144,14 +144,7 @@ impl<'a> SolrConfig<'a> {
             .into_iter()
             .flat_map(|name| self.enabled(name))
         {
-            for child in &owner.children {
-                // A parameter set has its defaults at the top, and spells the other lists `_appends_` and `_invariants_`.
-                let list = child.key().trim_matches('_');
-                let parameters = match list {
-                    "defaults" | "appends" | "invariants" => &child.children,
-                    _ if owner.name == PARAMETER_SET => std::slice::from_ref(child),
-                    _ => continue,
-                };
+            for (list, parameters) in owner.children.iter().filter_map(|child| list_in(owner, child)) {
                 for parameter in parameters {
                     all.extend(parameter.descendants().map(|value| Parameter {
                         owner,
@@ -163,5 +156,14 @@ impl<'a> SolrConfig<'a> {
             }
         }
         all
+    }
+}
+
+/// Returns the name of the list, and the parameters, that a child of their owner holds.
+pub(super) fn list_in<'a>(owner: &Element, child: &'a Element) -> Option<(&'a str, &'a [Element])> {
+    // A parameter set has its defaults at the top, and spells the other lists `_appends_` and `_invariants_`.
+    match child.key().trim_matches('_') {
+        list @ ("defaults" | "appends" | "invariants") => Some((list, &child.children)),
+        _ => (owner.name == PARAMETER_SET).then(|| ("defaults", std::slice::from_ref(child))),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::Schema;
 use super::resources::{digest, whole};
-use crate::overlay::PARAMETER_SET;
+use crate::config::list_in;
 use crate::xml::Element;
 
 /// The parameters of one owner, by their labels.
@@ -17,15 +17,6 @@ struct Values {
     all: Vec<u64>,
     /// The parts that are not known to be harmless.
     unverified: BTreeSet<u64>,
-}
-
-/// Returns the name of the list, and the parameters, that a child of their owner holds.
-pub(super) fn list_in<'a>(owner: &Element, child: &'a Element) -> Option<(&'a str, &'a [Element])> {
-    // A parameter set has its defaults at the top, and spells the other lists `_appends_` and `_invariants_`.
-    match child.key().trim_matches('_') {
-        list @ ("defaults" | "appends" | "invariants") => Some((list, &child.children)),
-        _ => (owner.name == PARAMETER_SET).then(|| ("defaults", std::slice::from_ref(child))),
-    }
 }
 
 impl Parameters {

@@ -56,7 +56,7 @@ pub(crate) async fn history(
         converge_ms_max: timeline
             .rows
             .iter()
-            .filter_map(|row| row.converge_ms)
+            .filter_map(|row| row.entry.converge_ms)
             .max()
             .unwrap_or(0)
             .max(1),
@@ -105,8 +105,8 @@ pub(crate) async fn deployment(
     let status = context.handle.snapshot().report;
     let mut row = Row::new(known, commits, &status, status.commit().map(Revision::as_str));
     // That a commit had passed does not show that a rollback to it has worked.
-    row.verdict =
-        verdict(known, &status).filter(|(_, tone)| row.is_deployment && !(row.is_rollback && *tone == GOOD));
+    row.verdict = verdict(known, &status)
+        .filter(|(_, tone)| known.is_deployment() && !(row.is_rollback && *tone == GOOD));
     let stored =
         Revision::parse(&known.commit).and_then(|commit| status.reading()?.ledger()?.verdict(&commit));
 
@@ -117,7 +117,7 @@ pub(crate) async fn deployment(
     // Plan the rollback, and hide its button if no override would get it accepted.
     // The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
-    if may_go_back && row.is_deployment && !row.is_deployed && !row.back.is_empty() {
+    if may_go_back && known.is_deployment() && !row.is_deployed && !row.back.is_empty() {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
         may_go_back = planned.is_none_or(
             |answer| matches!(&*answer, Answer::Plan(plan, _) if plan.attempt().accepted().is_some()),

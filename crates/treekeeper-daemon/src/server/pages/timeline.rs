@@ -31,31 +31,19 @@ pub(super) struct Timeline {
 
 /// A deployment, a heal or an edit.
 pub(super) struct Row {
-    pub(super) number: u64,
-    /// The commit or the number by which a command selects the entry.
-    pub(super) name: String,
+    pub(super) entry: KnownDeployment,
     pub(super) commit: Commit,
     /// The words before the commit's name, if the deployment has other commits too.
     pub(super) range: Option<String>,
-    /// The commits that the deployment brought or undid, and the number of those that are not listed.
+    /// The commits that the deployment brought or undid.
     pub(super) included: Vec<Included>,
-    pub(super) unlisted: usize,
-    pub(super) at: String,
-    pub(super) by: String,
-    pub(super) kind: String,
-    /// Whether the operation deployed its commit.
-    pub(super) is_deployment: bool,
-    pub(super) saved: usize,
     pub(super) failures: Vec<String>,
     /// The numbers of changes, in words.
     pub(super) changes: String,
-    pub(super) took: String,
-    pub(super) converge_ms: Option<i64>,
     /// The link to the form that rolls back to this deployment; empty if its commit has failed.
     pub(super) back: String,
     pub(super) is_deployed: bool,
     pub(super) is_rollback: bool,
-    pub(super) is_automatic: bool,
     /// Whether the commit was deployed without the gates of the cluster's stage.
     pub(super) has_skipped_gates: bool,
     /// The recorded verdict and its color.
@@ -141,6 +129,7 @@ impl Timeline {
 impl Row {
     pub(super) fn converged_in(&self) -> String {
         let duration = self
+            .entry
             .converge_ms
             .map(|ms| Duration::from_millis(ms.max(0).unsigned_abs()));
         duration.map(treekeeper_model::brief_duration).unwrap_or_default()
@@ -173,24 +162,16 @@ impl Row {
             znodes: included.znodes_text(),
         };
         Row {
-            number: known.number,
-            name: known.name(),
+            entry: known.clone(),
             range: known.range_words(commits),
             included: known.included.iter().map(included).collect(),
-            unlisted: known.unlisted_commits(),
-            at: known.at.clone(),
-            by: known.by.clone(),
-            kind: known.kind_text(),
-            is_deployment: known.is_deployment(),
             // `saved` counts the znodes that were backed up; the losses are skipped and evicted backups.
-            saved: known.saved,
             failures: known
                 .losses()
                 .map(|loss| format!("the operation {loss}"))
                 .chain(known.failures.iter().map(ToString::to_string))
                 .collect(),
             changes: known.counts().in_words(["created", "changed", "deleted"]),
-            took: known.took(),
             // A commit that is live, has failed or was rejected in this cluster gets no rollback link.
             back: if !is_live && !known.failed && status.can_return_to(&known.commit) {
                 address("/orders/rollback", &[("target", &commit.id)])
@@ -199,10 +180,8 @@ impl Row {
             },
             is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
             is_rollback: known.kind == Kind::Rollback,
-            is_automatic: known.is_automatic,
             has_skipped_gates: known.is_deployment() && known.kind != Kind::Rollback && has_skipped_gates,
             verdict: None,
-            converge_ms: known.converge_ms,
             commit,
         }
     }

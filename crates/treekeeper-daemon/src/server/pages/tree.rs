@@ -11,10 +11,10 @@ use treekeeper_app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_controller::znode_path::live_path;
 use treekeeper_model::problem::{Kind, Problem};
-use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
+use treekeeper_model::{Ownership, Share, ZnodePath, printable, utc};
 use treekeeper_plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_report::blame::{
-    BlameReport, ChangeReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord,
+    BlameReport, ChangeReport, DefinedReport, DeployedReport, LiveWord, OwnerReport, UndefinedWord,
 };
 use treekeeper_report::znode::{ChildReport, LevelReport};
 use treekeeper_sync::operation::Timestamp;
@@ -88,10 +88,10 @@ struct Files {
     sentence: String,
     differs: bool,
     place: String,
-    change: Option<(String, String, String, String)>,
+    change: Option<ChangeReport>,
     is_change_of_file: bool,
     /// The deployed commit, with its deployer and time.
-    deployed: Option<(String, String, String)>,
+    deployed: Option<DeployedReport>,
     rows: Vec<Pair>,
     /// A text in git and in the live znode, instead of `rows`.
     text: Vec<Row>,
@@ -372,7 +372,6 @@ fn defined(found: &DefinedReport) -> Files {
         _ => Vec::new(),
     };
 
-    let change = &found.last_change;
     Files {
         sentence: match found.live {
             // An ownership rule leaves this znode to an application, so a difference is expected.
@@ -396,19 +395,8 @@ fn defined(found: &DefinedReport) -> Files {
         differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),
         is_change_of_file: found.is_change_of_file,
-        change: Some((
-            short_version(change.commit.as_str()),
-            change.subject.clone(),
-            change.author.clone(),
-            change.date.clone(),
-        )),
-        deployed: found.deployed.as_ref().map(|deployed| {
-            (
-                short_version(deployed.commit.as_str()),
-                deployed.by.clone(),
-                deployed.at.clone(),
-            )
-        }),
+        change: Some(found.last_change.clone()),
+        deployed: found.deployed.clone(),
         rows: if text.is_empty() {
             rows.collect()
         } else {

@@ -98,12 +98,9 @@ pub(super) fn problem(problem: &Problem) -> Response {
 /// Returns the error response for the name of a cluster that does not exist.
 pub(super) fn unknown_cluster() -> Response {
     // The outcome `usage` tells a client that its `--cluster` is wrong.
-    let problem =
+    let unknown =
         Problem::usage("this daemon has no such cluster").with_hint("`treekeeper fleet` lists the clusters");
-    refused(
-        StatusCode::NOT_FOUND,
-        &problem_reply(&problem, &Invocation::default()),
-    )
+    (StatusCode::NOT_FOUND, problem(&unknown)).into_response()
 }
 
 /// Returns the error response for a failed action, with its id and its audit entry.

@@ -171,10 +171,7 @@ impl Hooks {
             Some((name, HeaderValue::from_bytes(value).ok()?))
         });
         // Of a repeated header, the first value counts.
-        let mut all = HeaderMap::new();
-        for (name, value) in known {
-            all.append(name, value);
-        }
+        let all: HeaderMap = known.collect();
         self.judge(&all, body, Timestamp::now().as_second()).into_str()
     }
 

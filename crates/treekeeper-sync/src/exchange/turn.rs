@@ -5,8 +5,8 @@ use std::time::Duration;
 use treekeeper_model::ZnodePath;
 use treekeeper_model::lock_queue::{Contender, Queue};
 
-use super::transport::read_one;
-use super::{Created, Fault, Found, Read, Transport, ZkReply, ZkRequest, contender, unread_contender};
+use super::transport::{list, read_one};
+use super::{Created, Fault, Found, Read, Transport, contender, unread_contender};
 use crate::operation::{LockHeld, OpFault};
 
 /// While waiting, the queue is read this often even if no watch fires (a watch is a hint).
@@ -28,7 +28,7 @@ pub(super) async fn wait_for_turn<T: Transport>(
         // The first list may have come with the candidate.
         let names = match ours.siblings.take() {
             Some(names) => names,
-            None => list_queue(session, directory).await?,
+            None => list(session, directory).await?,
         };
         let names = queue.sorted(names);
         let Some(place) = names.iter().position(|name| name == ours.path.name()) else {
@@ -61,20 +61,6 @@ pub(super) async fn wait_for_turn<T: Transport>(
         held_for,
         waited: wait,
     }))
-}
-
-/// Lists a queue, which must exist.
-async fn list_queue<T: Transport>(session: &T, directory: &'static str) -> Result<Vec<String>, T::Error> {
-    let request = ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(directory))]);
-    let fault = match session.send(&request).await? {
-        ZkReply::Found(mut found) => match found.pop() {
-            Some(Found::Children(names)) => return Ok(names),
-            Some(Found::Refused(cause)) => Fault::refused("listing", directory, cause),
-            other => Fault::unexpected("listing", directory, &other),
-        },
-        reply => Fault::unexpected("waiting in", directory, &reply),
-    };
-    Err(session.error_of(fault))
 }
 
 /// Reads the first candidate of a queue; `None` if it is gone.

@@ -259,11 +259,13 @@ impl Phrase {
 
     /// Returns the names of stages and clusters, for storing them beside the text.
     pub fn places(&self) -> Vec<PlaceSpan> {
-        let place = |(bytes, span): (Range<usize>, &SpanKind)| match span.clone() {
-            SpanKind::Place(place) => Some(PlaceSpan { bytes, place }),
-            _ => None,
-        };
-        self.ranges().filter_map(place).collect()
+        let mut places = Vec::new();
+        for (bytes, span) in self.ranges() {
+            if let SpanKind::Place(place) = span.clone() {
+                places.push(PlaceSpan { bytes, place });
+            }
+        }
+        places
     }
 
     /// Appends a stretch of text.

@@ -16,9 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use self::group::MountEdit;
-use treekeeper_model::{
-    DesiredNode, DesiredTree, FileFinding, Part, RootScope, SharedBytes, SourceFile, Tree, ZnodePath,
-};
+use treekeeper_model::{DesiredTree, FileFinding, Part, RootScope, SharedBytes, SourceFile, Tree, ZnodePath};
 use treekeeper_treefile as treefile;
 use treekeeper_treefile::budget::Budget;
 
@@ -83,7 +81,7 @@ impl Assembly {
         Assembly {
             desired: DesiredTree {
                 directories: Arc::clone(&expanded.directories),
-                ..DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default())
+                ..DesiredTree::default()
             },
             files: BTreeMap::new(),
             mounts: MountGroup::all(&expanded.mounts)

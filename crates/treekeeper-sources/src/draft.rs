@@ -8,7 +8,7 @@ use treekeeper_treefile::FileProperty;
 pub(super) type DraftId = usize;
 
 /// A source location.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Place {
     /// The index of the file in the order in which files are processed.
     pub file: u32,
@@ -18,7 +18,7 @@ pub(super) struct Place {
 }
 
 /// A node of the tree while files are being joined.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Draft {
     pub name: Box<str>,
     pub parent: DraftId,
@@ -46,18 +46,8 @@ impl Drafts {
     pub fn new(capacity: usize) -> Drafts {
         let mut nodes = Vec::with_capacity(capacity + 1);
         nodes.push(Draft {
-            name: "".into(),
-            parent: 0,
-            children: Vec::new(),
-            place: Place {
-                file: 0,
-                at: 0,
-                length: 0,
-            },
             defined: true,
-            trim: false,
-            properties: Vec::new(),
-            owners: Vec::new(),
+            ..Draft::default()
         });
         Drafts { nodes }
     }

@@ -50,6 +50,7 @@ pub fn print(tree: &LiveTree, start: NodeId, options: &PrintOptions) -> String {
 }
 
 /// The printer's output.
+#[derive(Default)]
 pub(super) struct PrinterOutput {
     pub text: String,
     /// The printed nodes, in order.
@@ -101,13 +102,7 @@ impl<'a> Printer<'a> {
             options,
             is_file: purpose == PrintPurpose::File,
             unusual,
-            printed: PrinterOutput {
-                text: String::new(),
-                nodes: Vec::new(),
-                lines: Vec::new(),
-                misread: Vec::new(),
-                values: ValueFiles::default(),
-            },
+            printed: PrinterOutput::default(),
         }
     }
 

@@ -7,6 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::acl_rules::AclRule;
 use super::allowance::Allowance;
@@ -31,9 +32,10 @@ pub struct DesiredNode {
 }
 
 /// The tree that a commit defines.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct DesiredTree {
     /// The nodes; the root's data are empty and never written.
+    #[default(Tree::new(DesiredNode::default()))]
     pub tree: Tree<DesiredNode>,
     /// The scope of each managed root, by its path without the leading slash. A mount within a root is not listed.
     /// Znodes of `tree` outside the roots are only ancestors of a mount.
@@ -152,15 +154,7 @@ impl DesiredTree {
         DesiredTree {
             tree,
             roots,
-            mounted: Vec::new(),
-            directories: Arc::default(),
-            ownership: Ownership::default(),
-            acl_rules: Arc::default(),
-            allowances: Arc::default(),
-            encrypted: Arc::default(),
-            on_drift: crate::OnDrift::default(),
-            expanded_bytes: 0,
-            misreadings: Arc::default(),
+            ..DesiredTree::default()
         }
     }
 

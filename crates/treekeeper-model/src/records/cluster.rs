@@ -99,32 +99,25 @@ impl HostsNode {
 
     /// Parses the znode's data.
     pub fn new(data: &[u8], data_version: DataVersion) -> HostsNode {
-        match decode(data) {
-            NodeData::Raw(_) => HostsNode {
-                properties: Properties::default(),
-                version: Err(HostsFault::NotProperties),
-                bytes: data.len(),
-                data_version,
-                created_ms: None,
-                modified_ms: None,
-                zxid: None,
-            },
+        let (properties, version) = match decode(data) {
+            NodeData::Raw(_) => (Properties::default(), Err(HostsFault::NotProperties)),
             NodeData::Properties(properties) => {
                 let version = match properties.get("version").map(ClusterVersion::from_value) {
                     None => Err(HostsFault::NoVersion),
                     Some(version @ ClusterVersion::Invalid(_)) => Err(HostsFault::Invalid(version)),
                     Some(version) => Ok(version),
                 };
-                HostsNode {
-                    properties,
-                    version,
-                    bytes: data.len(),
-                    data_version,
-                    created_ms: None,
-                    modified_ms: None,
-                    zxid: None,
-                }
+                (properties, version)
             }
+        };
+        HostsNode {
+            properties,
+            version,
+            bytes: data.len(),
+            data_version,
+            created_ms: None,
+            modified_ms: None,
+            zxid: None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
+use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateReading};
 use treekeeper_model::{
     ClusterVersion, DataVersion, LiveNode, LiveTree, Observed, Text, Tree, Value, ZnodePath, Zxid, from_hex,
     json_value, printable, write_json,
@@ -140,15 +140,7 @@ fn json(value: &Value) -> Vec<u8> {
 
 /// Parses the hosts and the state of a snapshot.
 fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
-    let mut reading = ClusterReading {
-        hosts_node: None,
-        hosts: Vec::new(),
-        state: Observed::Known(StateNode::Absent),
-        history: None,
-        denied: Vec::new(),
-        is_state_gone: false,
-        ..ClusterReading::never_synced()
-    };
+    let mut reading = ClusterReading::never_synced();
 
     if *top.get("hosts")? != Value::Null {
         let hosts = Fields::new(top.get("hosts")?, "hosts")?;

@@ -1,10 +1,9 @@
 //! The mounts at one znode, each as a separate tree that is edited file by file.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use treekeeper_model::{
-    DesiredNode, DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
+    DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
 use treekeeper_treefile::GitFilterOutput;
 use treekeeper_treefile::budget::Budget;
@@ -115,7 +114,7 @@ impl MountGroup {
             vault.seal_mount(&mut declared, &mut files, limits, budget).ok()?;
             Some((declared, files))
         });
-        let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
+        let empty = DesiredTree::default();
         let (mut alone, _) = mount_within(empty, sealed.collect::<Option<_>>()?, limits, budget).ok()?;
         let Mounted { at, warnings, .. } = alone.mounted.pop()?;
         let mut tree = alone.tree.map(|node| Part::File(node.data));

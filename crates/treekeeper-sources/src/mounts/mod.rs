@@ -86,18 +86,11 @@ impl DeclaredMount {
     /// Returns a mount from the machine configuration.
     pub fn configured(mount: &Mount) -> DeclaredMount {
         let text = format!("at = {:?}, from = {:?}", mount.at.as_str(), mount.from);
-        DeclaredMount {
-            mount: mount.clone(),
-            span: 0..text.len(),
-            decrypted: None,
-            unmounted_configs: Vec::new(),
-            name_warnings: Vec::new(),
-            beside: ".".to_owned(),
-            source: Arc::new(SourceFile {
-                name: "[[mount]] in the machine configuration".to_owned(),
-                bytes: text.into_bytes(),
-            }),
-        }
+        let source = SourceFile {
+            name: "[[mount]] in the machine configuration".to_owned(),
+            bytes: text.into_bytes(),
+        };
+        DeclaredMount::new(mount.clone(), Arc::new(source), 0)
     }
 
     /// Returns whether the mount skips a file, given its path relative to the mount.

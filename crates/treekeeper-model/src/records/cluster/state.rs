@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
+use smart_default::SmartDefault;
 
 use super::rollback::{ReturnedChanges, UndoneDeployment};
 use super::roots::{self, RootNames, Roots};
@@ -133,9 +134,10 @@ pub struct PastOutcome {
 }
 
 /// Treekeeper's own node, `/treekeeper/state`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Withhold)]
+#[derive(Clone, Debug, PartialEq, Eq, SmartDefault, Serialize, Deserialize, JsonSchema, Withhold)]
 pub struct ClusterState {
     /// `STATE_SCHEMA`.
+    #[default(STATE_SCHEMA)]
     pub schema: u32,
     /// The repository's identity: its root commit.
     pub repository: Option<Revision>,
@@ -154,6 +156,7 @@ pub struct ClusterState {
     /// Counts the syncs that wrote.
     pub generation: u64,
     #[public]
+    #[default(Phase::Clean)]
     pub phase: Phase,
     /// The commit that was last applied completely: the deployed one.
     pub commit: Option<Revision>,
@@ -290,57 +293,10 @@ impl ClusterState {
     /// Returns the state of a cluster that was never synced by treekeeper.
     pub fn initial(lock: LockStyle, by: &str, at: &str) -> ClusterState {
         ClusterState {
-            schema: STATE_SCHEMA,
-            repository: None,
-            // No sync has recorded how the files are read: their directory, overlay mode and mounts.
-            meaning: None,
-            configured_path: None,
-            branch: None,
-            generation: 0,
-            phase: Phase::Clean,
-            commit: None,
-            // `from`, `to` and `interrupted` describe a sync that is being applied.
-            from: None,
-            to: None,
-            interrupted: Vec::new(),
-            // No rollback has left commits behind whose ownership rules still matter.
-            left: None,
-            ignores: false,
-            sync_id: String::new(),
-            step: 0,
-            steps: 0,
-            pinned: None,
-            rollback_target: None,
-            ran_before: None,
-            allowed: None,
-            returned: None,
-            undone: None,
-            carried: None,
-            protected: Vec::new(),
-            shared_roots: BTreeSet::new(),
-            identities: Vec::new(),
-            decrypted: SecretPaths::default(),
-            tree_sha256: None,
-            // `seen` is the newest commit that is known to have the same tree as the deployed one.
-            seen: None,
-            seen_sha256: None,
-            stop: None,
-            pause: None,
             by: by.to_owned(),
             at: at.to_owned(),
-            // Roots are the tops of the managed subtrees, and orphans are former roots that await pruning.
-            roots: RootNames::default(),
-            orphans: BTreeSet::new(),
-            // This counts the invalid names in the stored list of roots.
-            odd_roots: 0,
-            roots_version: None,
-            created: None,
             lock,
-            hosts: HostsPath::default(),
-            grants: KeptGrants::default(),
-            outcomes: Vec::new(),
-            // This preserves the fields that a newer release has written.
-            extra: serde_json::Map::new(),
+            ..ClusterState::default()
         }
     }
 

@@ -61,32 +61,11 @@ impl Text {
     /// A high surrogate followed by a low one is joined, as Python's json module does.
     /// Code points above U+10FFFF become U+FFFD.
     pub fn from_code_points(code_points: impl IntoIterator<Item = u32>) -> Text {
-        let mut bytes = Vec::new();
-        let mut high: Option<u32> = None;
+        let mut text = TextBuffer::default();
         for code_point in code_points {
-            match (high.take(), code_point) {
-                (Some(first), 0xDC00..=0xDFFF) => {
-                    push(
-                        &mut bytes,
-                        0x10000 + ((first - 0xD800) << 10) + (code_point - 0xDC00),
-                    );
-                }
-                (first, _) => {
-                    if let Some(first) = first {
-                        push(&mut bytes, first);
-                    }
-                    match code_point {
-                        0xD800..=0xDBFF => high = Some(code_point),
-                        _ => push(&mut bytes, code_point),
-                    }
-                }
-            }
+            text.push(code_point);
         }
-
-        if let Some(first) = high {
-            push(&mut bytes, first);
-        }
-        Text(bytes.into())
+        text.finish()
     }
 
     /// Returns the code points in order, surrogates included.

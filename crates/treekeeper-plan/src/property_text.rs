@@ -131,7 +131,7 @@ impl PropertyView<'_> {
     pub fn change(&self, key: &Text, old: &Value, new: &Value) -> Vec<PropertyLine> {
         let mut lines = Vec::new();
         let is_shown = |value| is_raw(key, value) && shown_text(key, value, self.secrets).is_some();
-        match (text_of(old), text_of(new)) {
+        match (old.as_text(), new.as_text()) {
             (Some(before), Some(after))
                 if is_shown(old) && is_shown(new) && structure(old).and(structure(new)).is_none() =>
             {
@@ -191,7 +191,7 @@ impl PropertyView<'_> {
             {
                 return self.compare_structures(label, key, old, new, nested, lines);
             }
-            if let (Some(old), Some(new)) = (text_of(old), text_of(new))
+            if let (Some(old), Some(new)) = (old.as_text(), new.as_text())
                 && old != new
                 && has_lines(old, new)
             {
@@ -221,7 +221,7 @@ impl PropertyView<'_> {
         }
 
         // The kinds differ if one side is a JSON text and the other a real list or object.
-        let is_same_kind = text_of(old).is_some() == text_of(new).is_some();
+        let is_same_kind = old.as_text().is_some() == new.as_text().is_some();
         if let Value::Array(old_items) = nested.old
             && let Value::Array(new_items) = nested.new
             && self.is_short(key, old_items, new_items)
@@ -373,8 +373,8 @@ impl PropertyView<'_> {
     /// those characters instead of the change.
     fn long_texts(&self, key: &Text, old: &Value, new: &Value) -> Option<(String, String)> {
         let width = self.width?;
-        let old_text = text_of(old)?;
-        let new_text = text_of(new)?;
+        let old_text = old.as_text()?;
+        let new_text = new.as_text()?;
         let is_long = |text: &str| text.len() > width && text.chars().count() > width;
         if old_text == new_text || !(is_long(old_text) || is_long(new_text)) {
             return None;
@@ -483,18 +483,9 @@ fn below(label: &str, key: &Text) -> String {
     }
 }
 
-/// Returns the text of a value, if it is readable.
-fn text_of(value: &Value) -> Option<&str> {
-    match value {
-        Value::String(text) => text.as_str(),
-        Value::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
-        _ => None,
-    }
-}
-
 /// Returns the object or list that a text holds as JSON.
 fn structure(value: &Value) -> Option<Value> {
-    let text = text_of(value)?.trim();
+    let text = value.as_text()?.trim();
     let is_json = text.starts_with(['{', '[']) && text.ends_with(['}', ']']);
     if is_json {
         json_value_verbatim(text.as_bytes())
@@ -532,8 +523,8 @@ fn kind(value: &Value) -> &'static str {
 
 /// Describes how two long texts differ that are equivalent as JSON.
 fn same_json(old: &Value, new: &Value) -> Option<&'static str> {
-    let old = text_of(old)?;
-    let new = text_of(new)?;
+    let old = old.as_text()?;
+    let new = new.as_text()?;
     if old == new || old.len().max(new.len()) <= PAIR_MAX {
         return None;
     }

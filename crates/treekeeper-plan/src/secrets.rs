@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use treekeeper_model::{Text, Value, ZnodePath, write_json};
+use treekeeper_model::{Text, Value, ZnodePath};
 use treekeeper_secrets::{
     HashKey, MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
@@ -149,7 +149,7 @@ impl<'a> Secrets<'a> {
         match self {
             Secrets::Masked(_) | Secrets::All(None) | Secrets::Beside(_, None, _) | Secrets::Shown => None,
             Secrets::Hashed(_, key) | Secrets::All(Some(key)) | Secrets::Beside(_, Some(key), _) => {
-                Some(key.short(&value_bytes(value))[..DIGITS].to_owned())
+                Some(key.short(&value.to_json())[..DIGITS].to_owned())
             }
         }
     }
@@ -170,13 +170,6 @@ pub(super) fn link(key: &Text) -> Option<(&[u8], &'static str)> {
     let bytes = key.as_bytes();
     let arrow = |arrow: &'static str| Some((bytes.strip_suffix(arrow.as_bytes())?, arrow));
     arrow(" ->").or_else(|| arrow(" =>"))
-}
-
-/// Returns the bytes that represent a value where it is hashed.
-pub(super) fn value_bytes(value: &Value) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    write_json(value, &mut bytes);
-    bytes
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //!
 //! A harmless value is only not masked as a whole. It is still searched for credentials like any other text.
 
-use treekeeper_model::{Value, write_json};
+use treekeeper_model::Value;
 
 use super::names::{MEASURES, NameWords, holds_secrets};
 use super::settings::SecretNames;
@@ -51,11 +51,7 @@ pub(super) fn is_harmless_value(name: &str, value: &Value) -> bool {
         Value::Object(entries) => entries
             .iter()
             .all(|(key, item)| is_harmless_value(&key.to_str_lossy(), item)),
-        scalar => {
-            let mut text = Vec::new();
-            write_json(scalar, &mut text);
-            is_harmless(name, &String::from_utf8_lossy(&text))
-        }
+        scalar => is_harmless(name, &String::from_utf8_lossy(&scalar.to_json())),
     }
 }
 

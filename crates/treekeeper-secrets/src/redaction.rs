@@ -3,7 +3,7 @@
 //! Two trees under the same redaction differ exactly where the trees do.
 
 use treekeeper_model::{
-    DesiredTree, NodeData, Properties, Text, Tree, Value, decode, decode_verbatim, encode, write_json,
+    DesiredTree, NodeData, Properties, Text, Tree, Value, decode, decode_verbatim, encode,
 };
 
 use super::{MASK, first_release};
@@ -80,9 +80,7 @@ impl Redaction {
             let value = self.redacted(&key, &value);
             (key, value)
         });
-        let mut json = Vec::new();
-        write_json(&Value::Object(hashed.collect()), &mut json);
-        json
+        Value::Object(hashed.collect()).to_json()
     }
 
     /// Prepares the redacted data `old` for a comparison with the unredacted data `new`: properties that are equal in
@@ -103,11 +101,7 @@ impl Redaction {
         let entries = decode(old).into_properties().into_entries();
         let old = Properties::from_entries(entries.into_iter().map(clear).collect());
         // A lone `string_value` that is a hash can't be raw data.
-        encode(&old).unwrap_or_else(|_| {
-            let mut json = Vec::new();
-            write_json(&Value::Object(old.into_entries()), &mut json);
-            json
-        })
+        encode(&old).unwrap_or_else(|_| Value::Object(old.into_entries()).to_json())
     }
 
     /// Returns the redacted tree.
@@ -135,13 +129,12 @@ impl Redaction {
     }
 
     fn hashed(&self, value: &Value) -> Value {
-        let mut bytes = Vec::new();
-        match value {
-            Value::Bytes(raw) if self.reach == RedactionScope::NamedSecrets => bytes.extend(&raw[..]),
+        let bytes = match value {
+            Value::Bytes(raw) if self.reach == RedactionScope::NamedSecrets => raw.to_vec(),
             // JSON has no byte strings; they are other data than the same text.
-            Value::Bytes(raw) => bytes.extend([b"bytes ", &raw[..]].concat()),
-            value => write_json(value, &mut bytes),
-        }
+            Value::Bytes(raw) => [b"bytes ", &raw[..]].concat(),
+            value => value.to_json(),
+        };
         let hash = self.key.short(&bytes);
         Value::String(Text::from(format!("{MASK}{hash}").as_str()))
     }

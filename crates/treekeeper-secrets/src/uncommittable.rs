@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::{Value, ZnodePath, decode, write_json};
+use treekeeper_model::{Value, ZnodePath, decode};
 
 use super::masked::masked;
 use super::{MASK, Neighbors, SecretNames, binary, has_secrets, packed, secrets_in};
@@ -70,10 +70,6 @@ fn bytes_of(value: &Value) -> Vec<u8> {
     match value {
         Value::String(text) => text.to_str_lossy().as_bytes().to_vec(),
         Value::Bytes(bytes) => bytes.to_vec(),
-        other => {
-            let mut json = Vec::new();
-            write_json(other, &mut json);
-            json
-        }
+        other => other.to_json(),
     }
 }

@@ -5,8 +5,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use treekeeper_model::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Value, write_json};
 
 use super::{Diagnostic, Label};
 
@@ -107,9 +107,7 @@ pub(super) fn stored_bytes(value: &Value) -> u64 {
     if let Value::Bytes(bytes) = value {
         return stored_file_bytes(bytes);
     }
-    let mut json = Vec::new();
-    write_json(value, &mut json);
-    json.len() as u64
+    value.to_json().len() as u64
 }
 
 /// Returns the most bytes that a file takes as a value: text may become a JSON string, in which escapes grow.

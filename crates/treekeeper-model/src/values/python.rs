@@ -150,14 +150,9 @@ const LONG_BYTES_MIN: usize = 60;
 ///
 /// zc.zkdeployment reads one line for each value, so it cannot read this form.
 pub fn write_lines(value: &Value, out: &mut String) -> bool {
-    let text = match value {
-        Value::String(text) => text.as_str(),
-        Value::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
-        _ => None,
-    };
     let is_long = |text: &&str| text.len() > LONG_BYTES_MIN && text.contains('\n');
     let is_plain = |text: &&str| text.is_ascii() || text.chars().all(|it| it.is_ascii() || visible(it));
-    let Some(text) = text.filter(is_long).filter(is_plain) else {
+    let Some(text) = value.as_text().filter(is_long).filter(is_plain) else {
         return false;
     };
 

@@ -30,6 +30,17 @@ pub enum Value {
     Object(Vec<(Text, Value)>),
 }
 
+impl Value {
+    /// Returns the text of a string or a byte string, if it is valid UTF-8.
+    pub fn as_text(&self) -> Option<&str> {
+        match self {
+            Value::String(text) => text.as_str(),
+            Value::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
+            _ => None,
+        }
+    }
+}
+
 impl PartialEq for Value {
     fn eq(&self, other: &Value) -> bool {
         match (self, other) {

@@ -161,9 +161,7 @@ impl fmt::Display for ClusterVersion {
                 write!(formatter, "{}", crate::printable(&text.to_str_lossy()))
             }
             ClusterVersion::Number(value) | ClusterVersion::Invalid(value) => {
-                let mut json = Vec::new();
-                crate::write_json(value, &mut json);
-                formatter.write_str(&String::from_utf8_lossy(&json))
+                formatter.write_str(&String::from_utf8_lossy(&value.to_json()))
             }
         }
     }

@@ -10,7 +10,6 @@ use treekeeper_model::Value;
 
 use super::PAIR_MAX;
 use crate::alignment::align;
-use crate::secrets::value_bytes;
 
 /// Lists that differ in more items than this are compared index by index, which needs no search.
 const ALIGNED_MAX: usize = 10_000;
@@ -74,7 +73,7 @@ pub(crate) fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
 fn numbered(items: &[Value], numbers: &mut HashMap<Vec<u8>, usize>) -> Vec<usize> {
     let number = |item: &Value| {
         let next = numbers.len();
-        *numbers.entry(value_bytes(item)).or_insert(next)
+        *numbers.entry(item.to_json()).or_insert(next)
     };
     items.iter().map(number).collect()
 }

@@ -6,7 +6,7 @@ use treekeeper_secrets::{HashKey, MASK, SecretNames};
 
 use crate::Secrets;
 use crate::json::write_value;
-use crate::secrets::{DIGITS, value_bytes};
+use crate::secrets::DIGITS;
 
 /// The maximum number of end positions tried for one mask, since each costs a hash.
 const ENDS_MAX: usize = 256;
@@ -25,7 +25,7 @@ fn matches_value(shown: &Json, value: &Value, key: &HashKey) -> bool {
     // A whole value is shown in the clear, as a mask with its hash, or as the object of a secret property.
     if serde_json::from_str(&clear).is_ok_and(|clear: Json| clear == *shown)
         || *shown == Secrets::Hashed(SecretNames::built_in(), key).masked(value)
-        || *shown == json!({"secret": key.short(&value_bytes(value))})
+        || *shown == json!({"secret": key.short(&value.to_json())})
     {
         return true;
     }

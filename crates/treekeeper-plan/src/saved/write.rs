@@ -9,7 +9,6 @@ use treekeeper_secrets::{HashKey, SecretNames, first_release};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
 use crate::json::{orphan, spared, string, text, write_item, write_value};
-use crate::secrets::value_bytes;
 use crate::{Change, Plan, Secrets};
 
 /// The metadata of a saved plan.
@@ -218,7 +217,7 @@ pub(super) fn write_properties(
         text(out, key)?;
         out.write_str(":")?;
         if secrets.mask(key, value) {
-            write!(out, "{{\"secret\":\"{}\"}}", hash_key.short(&value_bytes(value)))?
+            write!(out, "{{\"secret\":\"{}\"}}", hash_key.short(&value.to_json()))?
         } else {
             write_value(out, value, secrets)?
         }
@@ -242,7 +241,7 @@ pub(super) fn write_properties_as_first_release(
                 first_release::without_nested(&value, &secret_names.names, &nested),
             );
         }
-        let hash = string(hash_key.short(&value_bytes(&value)));
+        let hash = string(hash_key.short(&value.to_json()));
         (key, Value::Object(vec![(Text::from("secret"), hash)]))
     };
     let entries = decode(data).into_properties().into_entries().into_iter();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateReading};
 use treekeeper_model::{
     ClusterVersion, DataVersion, LiveNode, LiveTree, Observed, Text, Tree, Value, ZnodePath, Zxid, from_hex,
-    json_value, printable, write_json,
+    json_value, printable,
 };
 use treekeeper_secrets::{HashKey, Redaction};
 
@@ -132,12 +132,6 @@ fn text(value: &Value) -> Option<String> {
     }
 }
 
-fn json(value: &Value) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    write_json(value, &mut bytes);
-    bytes
-}
-
 /// Parses the hosts and the state of a snapshot.
 fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
     let mut reading = ClusterReading::never_synced();
@@ -146,7 +140,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         let hosts = Fields::new(top.get("hosts")?, "hosts")?;
         // Rebuild the data of the hosts znode from its version, so that the usual parser can read them.
         let version = (Text::from("version"), hosts.get("version")?.clone());
-        let data = json(&Value::Object(vec![version]));
+        let data = Value::Object(vec![version]).to_json();
         reading.hosts_node = Some(HostsNode::new(&data, hosts.version("data_version")?));
         for item in hosts.list("hosts")? {
             let host = Fields::new(item, "a host")?;
@@ -161,8 +155,8 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
     }
 
     if *top.get("state")? != Value::Null {
-        let state = json(top.get("state")?);
-        let roots = json(top.get("roots")?);
+        let state = top.get("state")?.to_json();
+        let roots = top.get("roots")?.to_json();
         // A snapshot is never the base of a write, so the versions of treekeeper's own nodes don't matter.
         let state = StateReading::new(&state, DataVersion(0), Zxid(0));
         reading.state = state.with_roots(Some((&roots, DataVersion(0))));
@@ -214,7 +208,7 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
 
 fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
     let data = match (node.find("properties"), node.find("hex")) {
-        (Some(properties @ Value::Object(_)), _) => json(properties),
+        (Some(properties @ Value::Object(_)), _) => properties.to_json(),
         (Some(_), _) => return Err(node.fault("properties", "expected an object")),
         // Schema 1 has raw data in this form.
         (None, Some(digits)) => text(digits)

@@ -1,7 +1,7 @@
 //! Serialization of a snapshot: JSON in a fixed order, one znode per line.
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
-use treekeeper_model::{ClusterVersion, NodeId, Text, Value, decode, printable_json, write_json};
+use treekeeper_model::{ClusterVersion, NodeId, Text, Value, decode, printable_json};
 
 use super::{FORMAT, SCHEMA, Snapshot};
 
@@ -114,7 +114,5 @@ fn string(text: &str) -> String {
 
 /// Returns a value as JSON in ASCII.
 fn json(value: &Value) -> String {
-    let mut bytes = Vec::new();
-    write_json(value, &mut bytes);
-    String::from_utf8(bytes).unwrap_or_else(|_| unreachable!("JSON is ASCII"))
+    String::from_utf8(value.to_json()).unwrap_or_else(|_| unreachable!("JSON is ASCII"))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::{Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json};
+use treekeeper_model::{Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode};
 
 /// The kind of a source: a tree file or a mount.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,8 +106,7 @@ fn entries(part: &Part) -> Option<Vec<(Text, Value)>> {
         Part::Bytes(bytes) => Some(vec![(Text::from("string_value"), Value::Bytes(bytes[..].into()))]),
         Part::Properties(json) | Part::Lone(json) => {
             let entries = decode(json).into_properties().into_entries();
-            let mut again = Vec::new();
-            write_json(&Value::Object(entries.clone()), &mut again);
+            let again = Value::Object(entries.clone()).to_json();
             (again == **json).then_some(entries)
         }
         Part::AncestorOnly | Part::Directory(_) | Part::File(_) => None,

@@ -65,6 +65,15 @@ pub fn write_json(value: &Value, out: &mut Vec<u8>) {
     write_value(value, out);
 }
 
+impl Value {
+    /// Returns the JSON that [`write_json`] writes.
+    pub fn to_json(&self) -> Vec<u8> {
+        let mut json = Vec::new();
+        write_json(self, &mut json);
+        json
+    }
+}
+
 /// Appends `value` and returns whether every byte string in it was UTF-8.
 fn write_value(value: &Value, out: &mut Vec<u8>) -> bool {
     let mut utf8 = true;

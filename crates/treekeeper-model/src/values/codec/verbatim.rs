@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::decode::{decode_unrepeated, decode_verbatim};
-use super::{decode, encode, write_json};
+use super::{decode, encode};
 use crate::{NodeData, Properties, SharedBytes, Text, Value};
 
 /// Whether the order of the keys in nested objects has a meaning.
@@ -104,9 +104,7 @@ fn encode_like(properties: Properties, sources: &[&[u8]], numbers: Numbers) -> S
     };
     let entries = properties.into_entries().into_iter().map(entry);
 
-    let mut bytes = Vec::new();
-    write_json(&Value::Object(entries.collect()), &mut bytes);
-    bytes.into()
+    Value::Object(entries.collect()).to_json().into()
 }
 
 /// Returns a sorted value in which each part that one of the verbatim `models` has is spelled as it is there.
@@ -151,25 +149,20 @@ fn entries_like(entries: &[(Text, Value)], models: &[&Value], numbers: Numbers) 
 
 /// Spells each item as the equal item of a model, which may have moved, or else as the item in its place.
 fn items_like(items: &[Value], models: &[&Value], numbers: Numbers) -> Vec<Value> {
-    let text = |value: &Value| {
-        let mut text = Vec::new();
-        write_json(value, &mut text);
-        text
-    };
     let mut lists = Vec::new();
     let mut known = BTreeMap::new();
     for model in models {
         if let Value::Array(list) = model {
             lists.push(list);
             for item in list {
-                known.entry(text(&sorted(item, numbers))).or_insert(item);
+                known.entry(sorted(item, numbers).to_json()).or_insert(item);
             }
         }
     }
 
     let spell = |(place, item): (usize, &Value)| {
         let in_place = lists.iter().filter_map(|list| list.get(place));
-        let models: Vec<&Value> = in_place.chain(known.get(&text(item)).copied()).collect();
+        let models: Vec<&Value> = in_place.chain(known.get(&item.to_json()).copied()).collect();
         like(item, &models, numbers)
     };
     items.iter().enumerate().map(spell).collect()

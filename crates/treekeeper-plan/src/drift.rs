@@ -30,7 +30,7 @@ enum SpecifiedState<'a> {
 }
 
 fn specified_state<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> SpecifiedState<'a> {
-    let data = data(tree, path);
+    let data = tree.data_at(path);
     let share = tree.ownership.share(path);
     match (data, share) {
         (None, Some(Share::MountIgnore))
@@ -55,10 +55,6 @@ fn specified_state<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> SpecifiedStat
         (None, None) if trims(tree, path) => SpecifiedState::Absent,
         (None, None) => SpecifiedState::Nothing,
     }
-}
-
-fn data<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> Option<&'a SharedBytes> {
-    tree.tree.find(path).map(|id| &tree.tree.content(id).data)
 }
 
 /// Returns whether a znode that the tree lacks would be deleted.
@@ -98,9 +94,9 @@ impl DriftCheck<'_> {
         };
         // A znode that the commit does not manage is changed only by pruning, or created for the application.
         let is_new =
-            |old: &DesiredTree| data(old, path) != data(self.new, path) || old.ownership.ignores(path);
+            |old: &DesiredTree| old.data_at(path) != self.new.data_at(path) || old.ownership.ignores(path);
         match new {
-            SpecifiedState::Nothing if data(self.new, path).is_none() => true,
+            SpecifiedState::Nothing if self.new.data_at(path).is_none() => true,
             SpecifiedState::Nothing => self.earlier.iter().any(is_new),
             _ => self.earlier.iter().any(differs),
         }
@@ -110,7 +106,7 @@ impl DriftCheck<'_> {
     pub fn redefines(&self, path: &ZnodePath) -> bool {
         self.earlier
             .iter()
-            .any(|old| data(old, path) != data(self.new, path))
+            .any(|old| old.data_at(path) != self.new.data_at(path))
     }
 
     /// Returns whether a change overwrites drift: a managed znode that matches no earlier commit.
@@ -137,7 +133,7 @@ impl DriftCheck<'_> {
         let path = directory.as_ref().unwrap_or(change.path());
         matches!(change, Change::Delete { .. })
             && specified_state(self.new, path) == SpecifiedState::Absent
-            && self.earlier.iter().all(|old| data(old, path).is_none())
+            && self.earlier.iter().all(|old| old.data_at(path).is_none())
     }
 
     /// Returns whether a change undoes a write of another client: neither an earlier commit nor one of `between` has
@@ -154,7 +150,7 @@ impl DriftCheck<'_> {
             |tree: &DesiredTree| scope(tree, path) == Some(RootScope::Add) && !tree.is_mounted(path);
         // A commit accounts for the live data if it defines them, or if its overlay would not change them.
         let has = |tree: &DesiredTree| {
-            data(tree, path).is_some_and(|wanted| {
+            tree.data_at(path).is_some_and(|wanted| {
                 self.is_same(tree, path, wanted, found)
                     || (is_overlay(tree) && self.is_same(tree, path, &added(found, wanted), found))
             })
@@ -181,7 +177,7 @@ impl DriftCheck<'_> {
             // that of an orphan, which none of these commits describes and only `--prune-roots` deletes.
             _ => {
                 let is_unknown = |tree: &DesiredTree| {
-                    specified_state(tree, path) == SpecifiedState::Nothing && data(tree, path).is_none()
+                    specified_state(tree, path) == SpecifiedState::Nothing && tree.data_at(path).is_none()
                 };
                 kept_directory(self.new, path).is_some()
                     || (!self.earlier.is_empty() && self.earlier.iter().chain([self.new]).all(is_unknown))
@@ -203,7 +199,10 @@ impl DriftCheck<'_> {
         {
             return false;
         }
-        let has = |old: &DesiredTree| data(old, path).is_some_and(|data| self.is_same(old, path, data, live));
+        let has = |old: &DesiredTree| {
+            old.data_at(path)
+                .is_some_and(|data| self.is_same(old, path, data, live))
+        };
         self.earlier.iter().any(has)
     }
 }

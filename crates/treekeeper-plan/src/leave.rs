@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::iter;
 
 use treekeeper_model::{DesiredTree, ZnodePath};
 
@@ -50,7 +49,7 @@ impl Plan {
             self.changes.iter().partition(|it| stays(it.path()));
         let is_create = |change: &&Change| matches!(change, Change::Create { .. });
         let created = wanted.into_iter().filter(is_create);
-        let parents: BTreeSet<ZnodePath> = created.flat_map(|change| ancestors(change.path())).collect();
+        let parents: BTreeSet<ZnodePath> = created.flat_map(|change| change.path().ancestors()).collect();
         let staying = staying
             .into_iter()
             .filter(|it| !is_create(it) || !parents.contains(it.path()));
@@ -76,7 +75,7 @@ impl Plan {
             return;
         }
         let left: BTreeSet<&ZnodePath> = paths.iter().collect();
-        let above: BTreeSet<ZnodePath> = paths.iter().flat_map(ancestors).collect();
+        let above: BTreeSet<ZnodePath> = paths.iter().flat_map(ZnodePath::ancestors).collect();
         let missing: BTreeSet<ZnodePath> = self
             .changes
             .iter()
@@ -86,7 +85,7 @@ impl Plan {
         let left_out = self.changes.extract_if(.., |change| {
             let path = change.path();
             let is_possible = match change {
-                Change::Create { .. } => !ancestors(path).any(|above| missing.contains(&above)),
+                Change::Create { .. } => !path.ancestors().any(|above| missing.contains(&above)),
                 Change::Set { .. } => true,
                 Change::Delete { .. } => !above.contains(path),
             };
@@ -99,10 +98,6 @@ impl Plan {
         let parents: BTreeSet<ZnodePath> = created.filter_map(|change| change.path().parent()).collect();
         self.parents.retain(|(path, _)| parents.contains(path));
     }
-}
-
-fn ancestors(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
-    iter::successors(path.parent(), ZnodePath::parent)
 }
 
 #[cfg(test)]

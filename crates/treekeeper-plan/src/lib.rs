@@ -385,10 +385,7 @@ impl Plan {
         });
         let data_at = |path: &ZnodePath| {
             let after = match desired {
-                Some(desired) => desired
-                    .tree
-                    .find(path)
-                    .map(|id| &desired.tree.content(id).data[..]),
+                Some(desired) => desired.data_at(path).map(|data| &data[..]),
                 None => written.get(path).copied(),
             };
             live.find(path)

@@ -33,10 +33,7 @@ pub struct Origins {
 impl Origins {
     /// Looks up the changes of `plan` in the tree of the deployed commit.
     pub fn of(plan: &Plan, deployed: &DesiredTree) -> Origins {
-        let mut origins = Origins::new(plan, |change| {
-            let id = deployed.tree.find(change.path())?;
-            Some(deployed.tree.content(id).data.clone())
-        });
+        let mut origins = Origins::new(plan, |change| deployed.data_at(change.path()).cloned());
         // Nothing can drift where nothing was managed: the commit takes over.
         for (change, origin) in plan.changes.iter().zip(&mut origins.all) {
             if deployed.root_of(change.path()).is_none() {

@@ -136,10 +136,8 @@ fn followed(
         let Err(LinkError::Need(path)) = result else {
             return result;
         };
-        let properties = desired.tree.find(&path).map(|id| {
-            let is_root = path.is_root();
-            let data = &desired.tree.content(id).data;
-            if is_root {
+        let properties = desired.data_at(&path).map(|data| {
+            if path.is_root() {
                 Properties::default()
             } else {
                 decode(data).into_properties()

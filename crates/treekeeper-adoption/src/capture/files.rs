@@ -50,7 +50,7 @@ impl Editor<'_> {
             return Err(Reason::because("the mount ignores files with this name"));
         }
 
-        let above = std::iter::successors(path.parent(), ZnodePath::parent);
+        let above = path.ancestors();
         for ancestor in above.take_while(|it| it.is_within(&mount.at)) {
             // A file becomes a directory. Even empty data override the data of an earlier layer.
             let file = place(mount, &ancestor);

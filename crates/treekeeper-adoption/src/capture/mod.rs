@@ -150,9 +150,8 @@ fn edit(
 /// Returns the drift as a difference from the working copy's tree, so that the live state replaces its edits of these
 /// znodes.
 pub fn relative_to_working_copy(ours: &DesiredTree, drift: &[DriftedZnode]) -> Vec<DriftedZnode> {
-    let tree = &ours.tree;
     let over = |drifted: &DriftedZnode| DriftedZnode {
-        deployed: tree.find(&drifted.path).map(|id| tree.content(id).data.clone()),
+        deployed: ours.data_at(&drifted.path).cloned(),
         ..drifted.clone()
     };
     drift.iter().map(over).collect()

@@ -23,12 +23,7 @@ pub fn znodes_with_new_secrets(
     drift: &[DriftedZnode],
 ) -> BTreeSet<ZnodePath> {
     let names = &copy.rules.secret_names;
-    let ours = |path: &ZnodePath| {
-        desired
-            .tree
-            .find(path)
-            .map(|id| &desired.tree.content(id).data[..])
-    };
+    let ours = |path: &ZnodePath| desired.data_at(path).map(|data| &data[..]);
     // A neighbor can mark a znode as secret, such as a znode `name` that holds `DB_PASSWORD`.
     let by_path: BTreeMap<_, _> = drift.iter().map(|it| (&it.path, it)).collect();
     let versions = |path: &ZnodePath| {

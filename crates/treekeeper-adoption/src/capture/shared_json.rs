@@ -9,10 +9,7 @@ pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &
     let Some(keys) = ownership.keys_at(&drifted.path) else {
         return drifted.clone();
     };
-    let ours = working
-        .tree
-        .find(&drifted.path)
-        .map(|id| &working.tree.content(id).data);
+    let ours = working.data_at(&drifted.path);
     let as_file = |data: &SharedBytes| match ours {
         Some(ours) if keys.are_equal(ours, data) => ours.clone(),
         _ => in_layout_of(ours, keys.merge(data, ours.map_or(b"", |ours| ours))),

@@ -163,6 +163,11 @@ impl DesiredTree {
         self.encrypted.values().all(|it| it.plaintext.fault().is_none())
     }
 
+    /// Returns the data that the tree defines for a znode.
+    pub fn data_at(&self, path: &ZnodePath) -> Option<&SharedBytes> {
+        Some(&self.tree.content(self.tree.find(path)?).data)
+    }
+
     /// Registers a mount whose znodes are in the tree; mounts above it must be registered first.
     pub fn add_mount(&mut self, mounted: Mounted) {
         let trims = |root: &str| self.roots.get(root) == Some(&RootScope::Trim);

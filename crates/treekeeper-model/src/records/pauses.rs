@@ -3,7 +3,6 @@
 //! A writer's clock may be ahead, so a pause that it takes for expired stays stored until its place is needed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -270,9 +269,7 @@ impl Pauses {
 
         // A pause covers a subtree, so only the topmost paths need one.
         let all: BTreeSet<&ZnodePath> = paths.iter().collect();
-        let is_top = |path: &&&ZnodePath| {
-            !iter::successors(path.parent(), ZnodePath::parent).any(|ancestor| all.contains(&ancestor))
-        };
+        let is_top = |path: &&&ZnodePath| !path.ancestors().any(|ancestor| all.contains(&ancestor));
         let until = pause.hold.until().unwrap_or(pause.at);
         restored.extend(
             all.iter()

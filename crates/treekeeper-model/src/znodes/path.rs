@@ -142,6 +142,11 @@ impl ZnodePath {
         }
     }
 
+    /// Returns the parent, its parent and so on, up to and including the root.
+    pub fn ancestors(&self) -> impl Iterator<Item = ZnodePath> + use<> {
+        std::iter::successors(self.parent(), ZnodePath::parent)
+    }
+
     /// Returns the parts in order; none for the root.
     pub fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.0.split('/').filter(|name| !name.is_empty())

@@ -1,7 +1,6 @@
 //! A grow-only set of subtrees, optimized for repeated queries with the same paths.
 
 use std::collections::HashSet;
-use std::iter;
 
 use crate::ZnodePath;
 
@@ -26,8 +25,8 @@ impl Subtrees {
 
     /// Returns whether a path is in any of the subtrees.
     pub fn covers(&self, path: &ZnodePath) -> bool {
-        let above = || iter::successors(path.parent(), ZnodePath::parent);
-        !self.is_empty() && (self.roots.contains(path) || above().any(|path| self.roots.contains(&path)))
+        !self.is_empty()
+            && (self.roots.contains(path) || path.ancestors().any(|path| self.roots.contains(&path)))
     }
 
     /// Returns the `paths` that are in none of the subtrees.

@@ -192,7 +192,7 @@ impl AclCheck<'_> {
 
     /// Returns whether this ACL is the manual one of the nearest remembered ancestor.
     fn is_remembered_above(&self, path: &ZnodePath, acl: &Acl) -> bool {
-        let mut ancestors = std::iter::successors(path.parent(), ZnodePath::parent);
+        let mut ancestors = path.ancestors();
         let Some(earlier) = ancestors.find_map(|above| self.creation.remembered.get(&above)) else {
             return false;
         };

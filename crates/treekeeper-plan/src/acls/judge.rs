@@ -407,10 +407,7 @@ impl AclCheck<'_> {
         }
 
         let data = change.data()?;
-        let neighbors = Neighbors::of(path, |other| {
-            let id = desired.tree.find(other)?;
-            Some(&desired.tree.content(id).data[..])
-        });
+        let neighbors = Neighbors::of(path, |other| desired.data_at(other).map(|data| &data[..]));
         let is_secret =
             has_secrets(path, data, self.secret_names) || neighbors.make_secret(&[data], self.secret_names);
         is_secret.then(|| AclFault::ExposesSecret(path.clone()))

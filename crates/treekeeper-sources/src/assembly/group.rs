@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::{
-    DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
-};
+use treekeeper_model::{DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree};
 use treekeeper_treefile::GitFilterOutput;
 use treekeeper_treefile::budget::Budget;
 
@@ -118,7 +116,7 @@ impl MountGroup {
         let (mut alone, _) = mount_within(empty, sealed.collect::<Option<_>>()?, limits, budget).ok()?;
         let Mounted { at, warnings, .. } = alone.mounted.pop()?;
         let mut tree = alone.tree.map(|node| Part::File(node.data));
-        for above in std::iter::successors(at.parent(), ZnodePath::parent) {
+        for above in at.ancestors() {
             *tree.content_mut(tree.find(&above)?) = Part::AncestorOnly;
         }
         self.layers[0].tree = tree;

@@ -197,7 +197,7 @@ impl<'a> Inspector<'a> {
 
 /// Returns whether a znode is a file of a Solr configset.
 fn is_in_configset(desired: &DesiredTree, path: &ZnodePath) -> bool {
-    let mut ancestors = std::iter::successors(path.parent(), ZnodePath::parent);
+    let mut ancestors = path.ancestors();
     ancestors.any(|directory| desired.tree.find(&directory.join("solrconfig.xml")).is_some())
 }
 

@@ -26,7 +26,8 @@ pub struct DriftedZnode {
 }
 
 /// Why drift is not captured.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Reason {
     /// Capturing the drift would overwrite a change that is not deployed.
     #[error("the working copy has a different, undeployed change to this znode")]
@@ -51,13 +52,7 @@ impl Reason {
 
     /// Returns the machine-readable name of the reason.
     pub fn word(&self) -> &'static str {
-        match self {
-            Reason::Conflict => "conflict",
-            Reason::Invalid(_) => "invalid",
-            Reason::Encrypted => "encrypted",
-            Reason::Secret => "secret",
-            Reason::Inexpressible(_) => "inexpressible",
-        }
+        self.into()
     }
 
     pub(super) fn because(words: &str) -> Reason {

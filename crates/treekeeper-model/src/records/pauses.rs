@@ -204,9 +204,8 @@ impl Pause {
 
     fn end(&self) -> Phrase {
         match self.hold.until() {
-            Some(until) if until == UNTIL_RESUMED => "further notice".into(),
-            Some(until) => phrase!("{}", until),
-            None => "further notice".into(),
+            Some(until) if until != UNTIL_RESUMED => phrase!("{}", until),
+            _ => "further notice".into(),
         }
     }
 

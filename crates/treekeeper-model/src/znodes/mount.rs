@@ -217,19 +217,19 @@ struct Keys {
     separator: Option<Separator>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profiles: Option<Vec<String>>,
-    #[serde(default, skip_serializing_if = "is_no")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     recursive: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ignore: Vec<String>,
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
     trim: bool,
-    #[serde(default, skip_serializing_if = "is_no")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     i_know: bool,
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
     content_warnings: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subdirectory: Option<String>,
-    #[serde(default, skip_serializing_if = "is_no")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     directory_files: bool,
 }
 
@@ -239,10 +239,6 @@ fn yes() -> bool {
 
 fn is_yes(value: &bool) -> bool {
     *value
-}
-
-fn is_no(value: &bool) -> bool {
-    !*value
 }
 
 /// Why a mount is invalid.

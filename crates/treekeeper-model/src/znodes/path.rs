@@ -3,7 +3,7 @@
 use std::fmt;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::{Deserialize, Deserializer, Serialize, de};
 
 use crate::strings::withhold::public_types;
 use crate::unprintable;
@@ -70,7 +70,7 @@ fn refused_by_servers(character: char) -> bool {
 /// The absolute path of a znode; the root is `/`.
 ///
 /// The order is that of a depth-first walk: a node comes before its descendants, and those before its next sibling.
-#[derive(Clone, PartialEq, Eq, Hash, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, JsonSchema)]
 #[schemars(with = "String")]
 pub struct ZnodePath(Box<str>);
 
@@ -208,12 +208,6 @@ impl Ord for ZnodePath {
 impl PartialOrd for ZnodePath {
     fn partial_cmp(&self, other: &ZnodePath) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
-    }
-}
-
-impl Serialize for ZnodePath {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.as_str())
     }
 }
 

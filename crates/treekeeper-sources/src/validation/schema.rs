@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ReferencingError, Registry, Retrieve, Uri, ValidationError, Validator};
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::Value;
 use treekeeper_formats::{Document, Format};
 use treekeeper_model::code::Code;
@@ -21,6 +21,14 @@ use super::references;
 
 /// The base URI of the repository root. It has a path, so that a reference can't climb above the root unnoticed.
 const TOP: &str = "commit:///top/";
+
+/// The characters of a path that are percent-encoded in its address.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 /// The maximum number of files in one schema.
 const FILES_MAX: usize = 200;
 /// The maximum size of a commit's parsed schemas; see [`parsed_bytes`].
@@ -226,14 +234,7 @@ fn normal(path: &str) -> Option<String> {
 }
 
 fn address_of(path: &str) -> String {
-    let encoded = path.bytes().map(|byte| {
-        if byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    });
-    TOP.to_owned() + &encoded.collect::<String>()
+    format!("{TOP}{}", utf8_percent_encode(path, ESCAPED))
 }
 
 /// Returns the file at an address. An `$id` changes the base of a file's references: they still mean its neighbours.

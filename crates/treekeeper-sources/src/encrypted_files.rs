@@ -48,13 +48,7 @@ impl EncryptedFiles {
 
     /// Returns an error about one of the section's files.
     pub(super) fn fault(&self, message: &str, help: &str) -> Diagnostic {
-        Diagnostic {
-            code: Code::ENCRYPTED_FILE,
-            message: printable(message).into_owned(),
-            primary: self.declared.clone(),
-            secondary: None,
-            help: Some(help.to_owned()),
-        }
+        Diagnostic::new(Code::ENCRYPTED_FILE, printable(message), self.declared.clone()).with_help(help)
     }
 
     /// Returns the error for a plaintext that the machine configuration does not allow at `place`.

@@ -15,21 +15,14 @@ pub fn ignored_znodes(
     let source = file.readable();
     let text = String::from_utf8_lossy(&source.bytes);
 
-    let warning = |(path, rule): (ZnodePath, &OwnershipRule)| Diagnostic {
-        code: Code::IGNORED_ZNODE,
-        message: rule.overriding(&path),
-        primary: Label {
-            source: Arc::clone(&source),
-            // Point at the first occurrence of the rule's glob in the repository file.
-            span: text
-                .find(&*rule.written)
-                .map_or(0..0, |start| start..start + rule.written.len()),
-            text: String::new(),
-        },
-        secondary: None,
-        help: Some(
-            "to manage the znode, remove the glob; otherwise, remove the znode from the files".to_owned(),
-        ),
+    let warning = |(path, rule): (ZnodePath, &OwnershipRule)| {
+        // Point at the first occurrence of the rule's glob in the repository file.
+        let span = text
+            .find(&*rule.written)
+            .map_or(0..0, |start| start..start + rule.written.len());
+        let label = Label::new(&source, span);
+        Diagnostic::new(Code::IGNORED_ZNODE, rule.overriding(&path), label)
+            .with_help("to manage the znode, remove the glob; otherwise, remove the znode from the files")
     };
 
     ownership

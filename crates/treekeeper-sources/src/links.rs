@@ -42,21 +42,10 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
             .properties
             .iter()
             .find(|property| property.key == *link.key)?;
-        Some(Diagnostic {
-            code: Code::DANGLING_LINK,
-            message: message(link),
-            primary: Label {
-                source: Arc::clone(&property.origin.source),
-                span: property.origin.span(),
-                text: String::new(),
-            },
-            secondary: None,
-            help: Some(
-                "correct the path or define the znode; ignore this warning if an application \
-                 creates the znode"
-                    .to_owned(),
-            ),
-        })
+        let label = Label::new(&property.origin.source, property.origin.span());
+        let help = "correct the path or define the znode; ignore this warning if an application \
+                 creates the znode";
+        Some(Diagnostic::new(Code::DANGLING_LINK, message(link), label).with_help(help))
     };
 
     let mut warnings: Vec<Diagnostic> = found.iter().filter_map(warning).collect();

@@ -14,64 +14,33 @@ use super::draft::Place;
 pub(super) type Sources = [Arc<SourceFile>];
 
 fn label(sources: &Sources, place: Place, text: impl Into<String>) -> Label {
-    let source = sources[place.file as usize].clone();
+    let source = &sources[place.file as usize];
     let length = source.bytes.len();
     let start = (place.at as usize).min(length);
     let end = (start + place.length as usize).min(length);
-    Label {
-        source,
-        span: start..end,
-        text: text.into(),
-    }
-}
-
-fn diagnostic(code: Code, message: String, primary: Label) -> Diagnostic {
-    Diagnostic {
-        code,
-        message,
-        primary,
-        secondary: None,
-        help: None,
-    }
-}
-
-/// Adds the secondary label and the help to a diagnostic.
-fn with(diagnostic: Diagnostic, secondary: Option<Label>, help: impl Into<String>) -> Diagnostic {
-    Diagnostic {
-        secondary,
-        help: Some(help.into()),
-        ..diagnostic
-    }
+    Label::new(source, start..end).with_text(text)
 }
 
 /// Returns the diagnostic for a node in a reserved root.
 pub(super) fn reserved(sources: &Sources, place: Place, root: &str) -> Diagnostic {
+    reserved_root(root, label(sources, place, "cannot be defined in a tree file"))
+}
+
+/// Returns the diagnostic for a tree file or a mount that defines a reserved root.
+pub(super) fn reserved_root(root: &str, label: Label) -> Diagnostic {
     let message = format!("the top-level znode /{root} is reserved");
     let names = RESERVED_ROOTS.map(|name| format!("/{name}")).join(", ");
-    with(
-        diagnostic(
-            Code::RESERVED_NODE,
-            message,
-            label(sources, place, "cannot be defined in a tree file"),
-        ),
-        None,
-        format!("choose another name; the reserved names are {names}"),
-    )
+    Diagnostic::new(Code::RESERVED_NODE, message, label)
+        .with_help(format!("choose another name; the reserved names are {names}"))
 }
 
 /// Returns the diagnostic for a top-level node that two `.zk` files define.
 pub(super) fn root_twice(sources: &Sources, place: Place, first: Place, name: &str) -> Diagnostic {
     let message = format!("the top-level znode /{name} is defined in two .zk files");
-    let secondary = label(sources, first, "first defined here");
-    with(
-        diagnostic(
-            Code::ROOT_TWICE,
-            message,
-            label(sources, place, "defined again here"),
-        ),
-        Some(secondary),
-        "merge the two definitions, or rename this file to .zkx to make it an overlay",
-    )
+    let primary = label(sources, place, "defined again here");
+    Diagnostic::new(Code::ROOT_TWICE, message, primary)
+        .with_secondary(label(sources, first, "first defined here"))
+        .with_help("merge the two definitions, or rename this file to .zkx to make it an overlay")
 }
 
 /// Returns the diagnostic for a property that two overlays set to different values.
@@ -83,59 +52,34 @@ pub(super) fn overlays_differ(
     key: &str,
 ) -> Diagnostic {
     let message = format!("two overlays set {key} of {path} to different values");
-    let secondary = label(sources, first, "first set here");
-    with(
-        diagnostic(
-            Code::OVERLAYS_DIFFER,
-            message,
-            label(sources, place, "set to a different value here"),
-        ),
-        Some(secondary),
-        "set the property in only one of the two files",
-    )
+    let primary = label(sources, place, "set to a different value here");
+    Diagnostic::new(Code::OVERLAYS_DIFFER, message, primary)
+        .with_secondary(label(sources, first, "first set here"))
+        .with_help("set the property in only one of the two files")
 }
 
 /// Returns the diagnostic for a path such as `/a/b` whose parent no file defines.
 pub(super) fn parent_missing(sources: &Sources, place: Place, path: &str, parent: &str) -> Diagnostic {
     let message = format!("the parent of {path} is not defined");
-    with(
-        diagnostic(
-            Code::MISSING_PARENT,
-            message,
-            label(sources, place, format!("no file defines {parent}")),
-        ),
-        None,
-        format!("define {parent} in this file, and indent this znode below it"),
-    )
+    let label = label(sources, place, format!("no file defines {parent}"));
+    Diagnostic::new(Code::MISSING_PARENT, message, label).with_help(format!(
+        "define {parent} in this file, and indent this znode below it"
+    ))
 }
 
 /// Returns the diagnostic for a node that is defined twice because one definition is written as a path.
 pub(super) fn node_twice(sources: &Sources, place: Place, first: Place, path: &str) -> Diagnostic {
     let message = format!("the znode {path} is defined twice");
-    let secondary = label(sources, first, "first defined here");
-    with(
-        diagnostic(
-            Code::NODE_TWICE,
-            message,
-            label(sources, place, "defined again here"),
-        ),
-        Some(secondary),
-        "merge the two definitions",
-    )
+    let primary = label(sources, place, "defined again here");
+    Diagnostic::new(Code::NODE_TWICE, message, primary)
+        .with_secondary(label(sources, first, "first defined here"))
+        .with_help("merge the two definitions")
 }
 
 /// Returns the diagnostic for a node whose name holds nothing but slashes.
 pub(super) fn nameless(sources: &Sources, place: Place) -> Diagnostic {
-    let message = "a znode has no name".to_owned();
-    with(
-        diagnostic(
-            Code::BAD_NAME,
-            message,
-            label(sources, place, "the path contains only slashes"),
-        ),
-        None,
-        "write the name after the slash",
-    )
+    let label = label(sources, place, "the path contains only slashes");
+    Diagnostic::new(Code::BAD_NAME, "a znode has no name", label).with_help("write the name after the slash")
 }
 
 /// Which limit a tree exceeds.
@@ -189,7 +133,7 @@ pub(super) fn limit(
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(path, actual);
     let label = label(sources, place, format!("the limit is {allowed}"));
-    with(diagnostic(code, message, label), None, help)
+    Diagnostic::new(code, message, label).with_help(help)
 }
 
 /// Returns the diagnostic for properties that cannot be stored.
@@ -205,9 +149,5 @@ pub(super) fn not_encodable(sources: &Sources, place: Place, path: &str, error: 
             "remove the bytes that are not UTF-8, or remove the znode's other properties",
         ),
     };
-    with(
-        diagnostic(code, message, label(sources, place, "this property")),
-        None,
-        help,
-    )
+    Diagnostic::new(code, message, label(sources, place, "this property")).with_help(help)
 }

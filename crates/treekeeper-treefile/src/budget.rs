@@ -80,13 +80,7 @@ impl OverBudget {
 
     /// Returns the diagnostic for the place at which the budget ran out.
     pub fn at(self, primary: Label) -> Diagnostic {
-        Diagnostic {
-            code: Code::TREE_TOO_LARGE,
-            message: self.to_string(),
-            primary,
-            secondary: None,
-            help: Some(OverBudget::HELP.to_owned()),
-        }
+        Diagnostic::new(Code::TREE_TOO_LARGE, self.to_string(), primary).with_help(OverBudget::HELP)
     }
 }
 

@@ -33,6 +33,48 @@ pub struct Diagnostic {
     /// A suggested fix.
     pub help: Option<String>,
 }
+
+impl Label {
+    /// Returns a label without a remark.
+    pub fn new(source: &Arc<SourceFile>, span: Range<usize>) -> Label {
+        Label {
+            source: Arc::clone(source),
+            span,
+            text: String::new(),
+        }
+    }
+
+    /// Sets the text that is printed beside the carets.
+    pub fn with_text(mut self, text: impl Into<String>) -> Label {
+        self.text = text.into();
+        self
+    }
+}
+
+impl Diagnostic {
+    /// Returns a diagnostic with one location and no help.
+    pub fn new(code: Code, message: impl Into<String>, primary: Label) -> Diagnostic {
+        Diagnostic {
+            code,
+            message: message.into(),
+            primary,
+            secondary: None,
+            help: None,
+        }
+    }
+
+    /// Adds the suggested fix.
+    pub fn with_help(mut self, help: impl Into<String>) -> Diagnostic {
+        self.help = Some(help.into());
+        self
+    }
+
+    /// Adds the second location.
+    pub fn with_secondary(mut self, label: Label) -> Diagnostic {
+        self.secondary = Some(label);
+        self
+    }
+}
 /// Returns the findings for warnings about one file. No finding has an excerpt, which may hold a secret.
 pub fn file_findings(warnings: impl Iterator<Item = (Diagnostic, Affected)>) -> Vec<FileFinding> {
     // Counting the lines for each warning would take quadratic time.

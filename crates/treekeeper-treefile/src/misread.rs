@@ -59,17 +59,9 @@ pub(super) fn misread_values(
         for part in parts {
             let start = property.expression_at;
             let spelling = (!is_secret).then(|| &property.expression[part.span.clone()]);
-            let diagnostic = Diagnostic {
-                code: part.kind.code(),
-                message: part.kind.message().to_owned(),
-                primary: Label {
-                    source: Arc::clone(&source),
-                    span: start + part.span.start..start + part.span.end,
-                    text: String::new(),
-                },
-                secondary: None,
-                help: Some(part.kind.cure(spelling)),
-            };
+            let label = Label::new(&source, start + part.span.start..start + part.span.end);
+            let diagnostic = Diagnostic::new(part.kind.code(), part.kind.message(), label)
+                .with_help(part.kind.cure(spelling));
             let path = path.clone();
             values.push(MisreadValue { diagnostic, path });
         }

@@ -48,18 +48,7 @@ impl<'a> Report<'a> {
                 self.left_out, self.limit
             );
             let end = self.source.bytes.len();
-            let primary = Label {
-                source: Arc::clone(self.source),
-                span: end..end,
-                text: String::new(),
-            };
-            let last = Diagnostic {
-                code: Code::TOO_MANY_ERRORS,
-                message,
-                primary,
-                secondary: None,
-                help: None,
-            };
+            let last = Diagnostic::new(Code::TOO_MANY_ERRORS, message, Label::new(self.source, end..end));
             self.found.push((end, last));
         }
         self.found.into_iter().map(|(_, diagnostic)| diagnostic).collect()
@@ -75,18 +64,7 @@ impl<'a> Report<'a> {
             self.left_out += 1;
             return None;
         }
-        let primary = Label {
-            source: Arc::clone(self.source),
-            span,
-            text: String::new(),
-        };
-        let diagnostic = Diagnostic {
-            code,
-            message: message.into(),
-            primary,
-            secondary: None,
-            help: None,
-        };
+        let diagnostic = Diagnostic::new(code, message, Label::new(self.source, span));
         self.found.push((self.line, diagnostic));
         self.found.last_mut().map(|(_, diagnostic)| diagnostic)
     }
@@ -104,14 +82,10 @@ impl<'a> Report<'a> {
     }
 
     fn again(&mut self, code: Code, span: Range<usize>, message: String, first: Range<usize>, help: &str) {
-        let source = Arc::clone(self.source);
+        let first = Label::new(self.source, first).with_text("first defined here");
         if let Some(diagnostic) = self.add(code, span, message) {
             diagnostic.primary.text = "defined again here".to_owned();
-            diagnostic.secondary = Some(Label {
-                source,
-                span: first,
-                text: "first defined here".to_owned(),
-            });
+            diagnostic.secondary = Some(first);
             diagnostic.help = Some(help.to_owned());
         }
     }

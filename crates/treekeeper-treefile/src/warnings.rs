@@ -2,7 +2,6 @@
 //!
 //! The checks build no tree, so that checking a big file costs little more than reading it.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::SourceFile;
@@ -40,26 +39,6 @@ pub fn warnings(source: &Arc<SourceFile>, secrets: &SecretNames) -> Vec<Diagnost
     all
 }
 
-fn diagnostic(
-    source: &Arc<SourceFile>,
-    code: Code,
-    span: Range<usize>,
-    message: String,
-    help: &str,
-) -> Diagnostic {
-    Diagnostic {
-        code,
-        message,
-        primary: Label {
-            source: Arc::clone(source),
-            span,
-            text: String::new(),
-        },
-        secondary: None,
-        help: Some(help.to_owned()),
-    }
-}
-
 /// Returns whether a line may have a warning and so is worth parsing; few lines are.
 fn may_be_odd(line: &[u8]) -> bool {
     let first = line.iter().find(|byte| !lines::blank(**byte));
@@ -85,25 +64,19 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
         Line::Symlink { name, .. } | Line::PropertyLink { name, .. } => (name, "a link"),
         Line::Node { .. } | Line::QuotedProperty { .. } | Line::BadLink | Line::Unrecognized => return None,
     };
+    let label = Label::new(source, at..at + name.len());
 
     // The whole name is a string literal, as in `'a' = 1`.
     if expression::literal_length(name) == Some(name.len()) {
-        return Some(diagnostic(
-            source,
-            Code::QUOTES_IN_NAME,
-            at..at + name.len(),
-            format!("the quotes are part of the name {name}"),
-            "remove the quotes: only a name with spaces needs them",
-        ));
+        let message = format!("the quotes are part of the name {name}");
+        let help = "remove the quotes: only a name with spaces needs them";
+        return Some(Diagnostic::new(Code::QUOTES_IN_NAME, message, label).with_help(help));
     }
     if name.starts_with('/') {
-        return Some(diagnostic(
-            source,
-            Code::SLASH_IN_PROPERTY,
-            at..at + name.len(),
-            format!("this line defines {what} named {name}, not a znode"),
-            "for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash",
-        ));
+        let message = format!("this line defines {what} named {name}, not a znode");
+        let help =
+            "for a znode whose name contains =, -> or =>, write `/ 'name'`; for a property, remove the slash";
+        return Some(Diagnostic::new(Code::SLASH_IN_PROPERTY, message, label).with_help(help));
     }
 
     let Line::Property { expression, .. } = lines::read(content) else {
@@ -111,14 +84,11 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
     };
     let found = accidental_arithmetic(expression)?;
     let value = at + content.len() - expression.len();
-    Some(diagnostic(
-        source,
-        Code::COMPUTED_TEXT,
-        value + found.start..value + found.end,
-        "this value is evaluated as arithmetic".to_owned(),
-        "put a date, an address or a range in quotes; for arithmetic, put spaces around the \
-         operators",
-    ))
+    let label = Label::new(source, value + found.start..value + found.end);
+    let message = "this value is evaluated as arithmetic";
+    let help = "put a date, an address or a range in quotes; for arithmetic, put spaces around the \
+         operators";
+    Some(Diagnostic::new(Code::COMPUTED_TEXT, message, label).with_help(help))
 }
 
 #[cfg(test)]

@@ -58,15 +58,8 @@ impl Fault {
     /// Returns the diagnostic for this fault in `file`.
     pub(crate) fn in_file(self, file: &Arc<SourceFile>) -> Diagnostic {
         Diagnostic {
-            code: self.code,
-            message: self.message,
-            primary: Label {
-                source: Arc::clone(file),
-                span: self.at,
-                text: String::new(),
-            },
-            secondary: None,
             help: (!self.help.is_empty()).then(|| self.help.to_owned()),
+            ..Diagnostic::new(self.code, self.message, Label::new(file, self.at))
         }
     }
 }

@@ -26,6 +26,7 @@ pub use precedence::precedence_warnings;
 pub use sources::MountSources;
 pub use unmounted::{is_readme, unmounted_files, unmounted_warning};
 
+use treekeeper_model::code::Code;
 use treekeeper_model::{Layout, Mount, SharedBytes, SourceFile, check_name};
 use treekeeper_treefile::budget::{Budget, OverBudget, ZNODE_BYTES};
 use treekeeper_treefile::{Diagnostic, Label};
@@ -148,6 +149,11 @@ impl DeclaredMount {
         }
     }
 
+    /// Returns a diagnostic about the mount's files, which points at its `from` key.
+    fn diagnostic(&self, code: Code, message: impl Into<String>) -> Diagnostic {
+        Diagnostic::new(code, message, self.label("from", "mounted here"))
+    }
+
     /// Returns a label at one key of the declaration, or at the whole declaration.
     fn label(&self, key: &str, text: &str) -> Label {
         let end = self.span.end.min(self.source.bytes.len());
@@ -168,11 +174,7 @@ impl DeclaredMount {
             .split(|byte| *byte == b'\n')
             .next()
             .unwrap_or_default();
-        Label {
-            source: Arc::clone(&self.source),
-            span: span.unwrap_or(start..start + first.len()),
-            text: text.to_owned(),
-        }
+        Label::new(&self.source, span.unwrap_or(start..start + first.len())).with_text(text)
     }
 }
 

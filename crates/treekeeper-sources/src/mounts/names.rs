@@ -17,17 +17,11 @@ pub(super) fn is_shared_by_name(path: &str) -> bool {
 /// Returns the warnings about the mount of the file at `path` in its directory.
 pub(super) fn warnings(member: &DeclaredMount, path: &str, encrypted: &[EncryptedFiles]) -> Vec<Diagnostic> {
     let mount = &member.mount;
-    let warning = |problem: &str, help: String| Diagnostic {
-        code: Code::MISLEADING_NAME,
-        message: printable(&format!(
-            "{} becomes {}, {problem}",
-            mount.from,
-            mount.at.as_str()
-        ))
-        .into_owned(),
-        primary: member.label("from", "mounted here"),
-        secondary: None,
-        help: Some(help),
+    let warning = |problem: &str, help: String| {
+        let message = format!("{} becomes {}, {problem}", mount.from, mount.at.as_str());
+        member
+            .diagnostic(Code::MISLEADING_NAME, printable(&message))
+            .with_help(help)
     };
 
     let mut warnings = Vec::new();
@@ -58,11 +52,7 @@ pub(super) fn taken_for_layer(declared: &DeclaredMount, tree_file: &str) -> Diag
         .rsplit_once('/')
         .map_or(tree_file, |(directory, _)| directory);
     let message = format!("the files in {directory} are not synced, because {tree_file} makes it a layer");
-    Diagnostic {
-        code: Code::SKIPPED_DIRECTORY,
-        message: printable(&message).into_owned(),
-        primary: declared.label("from", "mounted here"),
-        secondary: None,
-        help: Some("move the tree file away; if the directory is a layer, add it to `ignore`".to_owned()),
-    }
+    declared
+        .diagnostic(Code::SKIPPED_DIRECTORY, printable(&message))
+        .with_help("move the tree file away; if the directory is a layer, add it to `ignore`")
 }

@@ -116,11 +116,7 @@ fn warning(service: &DeclaredMount, keys: &[String]) -> Diagnostic {
         "remove each key from the service's file, or set it in {}-PROFILE",
         service.mount.at.name()
     );
-    Diagnostic {
-        code: Code::SPRING_KEY,
-        message: printable(&message).into_owned(),
-        primary: service.label("from", "mounted here"),
-        secondary: None,
-        help: Some(printable(&help).into_owned()),
-    }
+    service
+        .diagnostic(Code::SPRING_KEY, printable(&message))
+        .with_help(printable(&help))
 }

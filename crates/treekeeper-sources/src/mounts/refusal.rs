@@ -4,22 +4,12 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::below;
-use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath};
-use treekeeper_treefile::{Diagnostic, GitFilterOutput, Label};
+use treekeeper_model::{Layout, ZnodePath};
+use treekeeper_treefile::{Diagnostic, GitFilterOutput};
 
 use super::names::is_shared_by_name;
 use super::{DeclaredMount, Kind, MountEntry};
-use crate::refusal::Limit;
-
-fn diagnostic(code: Code, message: String, primary: Label, help: String) -> Diagnostic {
-    Diagnostic {
-        code,
-        message,
-        primary,
-        secondary: None,
-        help: Some(help),
-    }
-}
+use crate::refusal::{Limit, reserved_root};
 
 /// Returns the path of a mount's file for use in messages.
 pub(super) fn path(declared: &DeclaredMount, name: &str) -> String {
@@ -35,36 +25,25 @@ pub(super) fn path(declared: &DeclaredMount, name: &str) -> String {
 pub(super) fn declaration(declared: &DeclaredMount) -> Option<Diagnostic> {
     let mount = &declared.mount;
     if mount.leads_outside() {
-        return Some(diagnostic(
-            Code::MOUNT_OUTSIDE,
-            format!("{} is outside the directory of the tree files", mount.from),
-            declared.label("from", "outside the directory"),
-            "use a path in or below the directory of the tree files".to_owned(),
-        ));
+        let message = format!("{} is outside the directory of the tree files", mount.from);
+        let label = declared.label("from", "outside the directory");
+        let help = "use a path in or below the directory of the tree files";
+        return Some(Diagnostic::new(Code::MOUNT_OUTSIDE, message, label).with_help(help));
     }
 
     if mount.at.is_reserved() {
         let top = mount.at.names().next().unwrap_or_default();
-        let names = RESERVED_ROOTS.map(|name| format!("/{name}")).join(", ");
-        return Some(diagnostic(
-            Code::RESERVED_NODE,
-            format!("the top-level znode /{top} is reserved"),
-            declared.label("at", "cannot be mounted"),
-            format!("choose another name; the reserved names are {names}"),
-        ));
+        return Some(reserved_root(top, declared.label("at", "cannot be mounted")));
     }
 
     let root = mount.run_time_root()?;
     if mount.i_know {
         return None;
     }
-    Some(diagnostic(
-        Code::RUN_TIME_ROOT,
-        format!("{root} contains runtime state, which a sync would overwrite or delete"),
-        declared.label("at", "mounted here"),
-        "mount only configuration, such as Solr's /configs; to mount this znode anyway, add `i_know = true`"
-            .to_owned(),
-    ))
+    let message = format!("{root} contains runtime state, which a sync would overwrite or delete");
+    let help =
+        "mount only configuration, such as Solr's /configs; to mount this znode anyway, add `i_know = true`";
+    Some(Diagnostic::new(Code::RUN_TIME_ROOT, message, declared.label("at", "mounted here")).with_help(help))
 }
 
 /// Returns the diagnostic for a mount that has no files apart from the `ignored` ones.
@@ -89,12 +68,8 @@ pub(super) fn empty(declared: &DeclaredMount, ignored: &[MountEntry<'_>]) -> Dia
         )
     };
 
-    diagnostic(
-        Code::MOUNT_EMPTY,
-        message,
-        declared.label("from", "nothing to mount"),
-        help.to_owned(),
-    )
+    let label = declared.label("from", "nothing to mount");
+    Diagnostic::new(Code::MOUNT_EMPTY, message, label).with_help(help)
 }
 
 /// Returns the diagnostic for a `leaves` directory in which no layer has a file to mount.
@@ -102,17 +77,14 @@ pub(super) fn no_leaves_files(declared: &DeclaredMount, skipped: &[MountEntry<'_
     if skipped.is_empty() {
         return empty(declared, skipped);
     }
-    diagnostic(
-        Code::MOUNT_EMPTY,
-        format!(
-            "{} has no YAML, JSON or properties file to mount",
-            declared.mount.from
-        ),
-        declared.label("from", "nothing to mount"),
-        "correct `from` or `ignore`; layout `leaves` skips hidden files, ignored files, the files of other \
-         mounts, and subdirectories unless you set `recursive = true`"
-            .to_owned(),
-    )
+    let message = format!(
+        "{} has no YAML, JSON or properties file to mount",
+        declared.mount.from
+    );
+    let help = "correct `from` or `ignore`; layout `leaves` skips hidden files, ignored files, the files of other \
+         mounts, and subdirectories unless you set `recursive = true`";
+    let label = declared.label("from", "nothing to mount");
+    Diagnostic::new(Code::MOUNT_EMPTY, message, label).with_help(help)
 }
 
 /// Returns the diagnostic for `ignore` or `recursive` in a `leaves` mount of one file, where it would have no effect.
@@ -134,12 +106,8 @@ pub(super) fn directory_key_of_one_file(
     } else {
         return None;
     };
-    Some(diagnostic(
-        Code::BAD_LEAVES,
-        format!("`{key}` applies to a directory, but {} is a file", mount.from),
-        declared.label(key, "has no effect"),
-        help.to_owned(),
-    ))
+    let message = format!("`{key}` applies to a directory, but {} is a file", mount.from);
+    Some(Diagnostic::new(Code::BAD_LEAVES, message, declared.label(key, "has no effect")).with_help(help))
 }
 
 /// Returns the diagnostic for two files of one directory that would be mounted at the same znode.
@@ -150,26 +118,20 @@ pub(super) fn same_stem(declared: &DeclaredMount, stem: &str, first: &str, secon
     } else {
         "merge the two files, rename one, or add one to `ignore`"
     };
-    diagnostic(
-        Code::MOUNTED_TWICE,
-        format!(
-            "{} and {} both define {at}",
-            path(declared, first),
-            path(declared, second)
-        ),
-        declared.label("from", "mounted here"),
-        help.to_owned(),
-    )
+    let message = format!(
+        "{} and {} both define {at}",
+        path(declared, first),
+        path(declared, second)
+    );
+    declared.diagnostic(Code::MOUNTED_TWICE, message).with_help(help)
 }
 
 /// Returns the diagnostic for a mount whose files are in a submodule.
 pub fn inside_submodule(declared: &DeclaredMount, submodule: &str) -> Diagnostic {
-    diagnostic(
-        Code::SUBMODULE,
-        format!("{} is inside the submodule {submodule}", declared.mount.from),
-        declared.label("from", "mounted here"),
-        "a submodule's files are in another repository: commit them to this repository".to_owned(),
-    )
+    let message = format!("{} is inside the submodule {submodule}", declared.mount.from);
+    declared
+        .diagnostic(Code::SUBMODULE, message)
+        .with_help("a submodule's files are in another repository: commit them to this repository")
 }
 
 /// Returns the diagnostic for an entry that is not a regular file.
@@ -188,37 +150,27 @@ pub(super) fn not_a_file(declared: &DeclaredMount, name: &str, kind: Kind) -> Di
         ),
         Kind::File | Kind::Special => (Code::NOT_MOUNTABLE, "a special file", "add the file to `ignore`"),
     };
-    diagnostic(
-        code,
-        format!("{path} is {kind}, not a regular file"),
-        declared.label("from", "mounted here"),
-        help.to_owned(),
-    )
+    let message = format!("{path} is {kind}, not a regular file");
+    declared.diagnostic(code, message).with_help(help)
 }
 
 /// Returns the diagnostic for a name that no znode can have.
 pub(super) fn bad_name(declared: &DeclaredMount, name: &str) -> Diagnostic {
     let path = path(declared, name);
-    diagnostic(
-        Code::BAD_FILE_NAME,
-        format!("the file name of {path} is not a valid znode name"),
-        declared.label("from", "mounted here"),
+    let message = format!("the file name of {path} is not a valid znode name");
+    declared.diagnostic(Code::BAD_FILE_NAME, message).with_help(
         "rename the file with `git mv`, or add it to `ignore`; names must be UTF-8 without \
-         control characters"
-            .to_owned(),
+         control characters",
     )
 }
 
 /// Returns the diagnostic for a file that exceeds the size limit of a znode's data.
 pub(super) fn too_large(declared: &DeclaredMount, name: &str, bytes: u64, allowed: usize) -> Diagnostic {
     let path = path(declared, name);
-    diagnostic(
-        Code::DATA_TOO_LONG,
-        format!("{path} is {bytes} bytes; the limit for a znode is {allowed}"),
-        declared.label("from", "mounted here"),
+    let message = format!("{path} is {bytes} bytes; the limit for a znode is {allowed}");
+    declared.diagnostic(Code::DATA_TOO_LONG, message).with_help(
         "add the file to `ignore`, or raise the limit: increase jute.maxbuffer on every server and client, \
-         then set limits.jute_maxbuffer (and limits.node_data_bytes, if set) to match"
-            .to_owned(),
+         then set limits.jute_maxbuffer (and limits.node_data_bytes, if set) to match",
     )
 }
 
@@ -229,30 +181,20 @@ pub(super) fn filtered(
     GitFilterOutput { code, what, help }: GitFilterOutput,
 ) -> Diagnostic {
     let message = format!("{} is {what}, not the file itself", path(declared, name));
-    diagnostic(
-        code,
-        message,
-        declared.label("from", "mounted here"),
-        help.to_owned(),
-    )
+    declared.diagnostic(code, message).with_help(help)
 }
 
 /// Returns the diagnostic for a znode that is already defined.
 pub(super) fn twice(declared: &DeclaredMount, at: &ZnodePath, first: Option<&DeclaredMount>) -> Diagnostic {
-    let found = diagnostic(
-        Code::MOUNTED_TWICE,
-        match first {
-            Some(_) => format!("two mounts define {at}"),
-            None => format!("a tree file and a mount both define {at}"),
-        },
-        declared.label("at", "mounted here"),
-        "a znode can be defined only once: mount at another znode, or remove one of the \
-         definitions"
-            .to_owned(),
-    );
+    let message = match first {
+        Some(_) => format!("two mounts define {at}"),
+        None => format!("a tree file and a mount both define {at}"),
+    };
+    let help = "a znode can be defined only once: mount at another znode, or remove one of the \
+         definitions";
     Diagnostic {
         secondary: first.map(|first| first.label("at", "and here")),
-        ..found
+        ..Diagnostic::new(Code::MOUNTED_TWICE, message, declared.label("at", "mounted here")).with_help(help)
     }
 }
 
@@ -266,20 +208,18 @@ pub(super) fn limit(
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(at.as_str(), actual);
     let message = format!("{message}; the limit is {allowed}");
-    diagnostic(code, message, declared.label("from", "mounted here"), help)
+    declared.diagnostic(code, message).with_help(help)
 }
 
 /// Refuses a `leaves` file that is too large to parse.
 pub(super) fn leaves_too_large(declared: &DeclaredMount, bytes: u64, allowed: u64) -> Diagnostic {
-    diagnostic(
-        Code::TREE_TOO_LARGE,
-        format!(
-            "{} is {bytes} bytes; the limit for a `leaves` file is {allowed}",
-            declared.mount.from
-        ),
-        declared.label("from", "mounted here"),
-        crate::leaves::SIZE_HELP.to_owned(),
-    )
+    let message = format!(
+        "{} is {bytes} bytes; the limit for a `leaves` file is {allowed}",
+        declared.mount.from
+    );
+    declared
+        .diagnostic(Code::TREE_TOO_LARGE, message)
+        .with_help(crate::leaves::SIZE_HELP)
 }
 
 /// Refuses a configset that lacks the mount's `subdirectory`.
@@ -287,10 +227,7 @@ pub(super) fn outside_subdirectory(declared: &DeclaredMount, file: &str) -> Diag
     let path = below(&declared.mount.from, file);
     let help = "move the files into the subdirectory; alternatively, add this file to `ignore` and mount its \
                 directory separately";
-    diagnostic(
-        Code::NOT_MOUNTABLE,
-        format!("{path} is outside the mounted subdirectory"),
-        declared.label("subdirectory", "only this subdirectory is mounted"),
-        help.to_owned(),
-    )
+    let message = format!("{path} is outside the mounted subdirectory");
+    let label = declared.label("subdirectory", "only this subdirectory is mounted");
+    Diagnostic::new(Code::NOT_MOUNTABLE, message, label).with_help(help)
 }

@@ -64,28 +64,23 @@ pub(crate) fn warnings<'a>(
         .clone()
         .filter(|path| path.rsplit('/').next() == Some(SOLR_DATA_FILE))
         .min();
-    let of_data = data_file.map(|path| Diagnostic {
-        code: Code::STRAY_FILE,
-        message: format!(
+    let of_data = data_file.map(|path| {
+        let message = format!(
             "{} contains its directory's znode data, but would become a separate znode",
             refusal::path(declared, path)
-        ),
-        primary: declared.label("from", "mounted here"),
-        secondary: None,
-        help: Some("set `directory_files = true` in the [[mount]]".to_owned()),
+        );
+        let help = "set `directory_files = true` in the [[mount]]";
+        declared.diagnostic(Code::STRAY_FILE, message).with_help(help)
     });
-    let unmounted = declared.unmounted_configs.iter().map(|file| Diagnostic {
-        code: Code::MISPLACED_CONFIG,
-        message: format!(
+    let unmounted = declared.unmounted_configs.iter().map(|file| {
+        let message = format!(
             "{} is not deployed, because no mount includes it",
             printable(file)
-        ),
-        primary: declared.label("subdirectory", "only this subdirectory is mounted"),
-        secondary: None,
-        help: Some(
-            "move the configset into the subdirectory, mount it separately, or add the file to `ignore`"
-                .to_owned(),
-        ),
+        );
+        let label = declared.label("subdirectory", "only this subdirectory is mounted");
+        let help =
+            "move the configset into the subdirectory, mount it separately, or add the file to `ignore`";
+        Diagnostic::new(Code::MISPLACED_CONFIG, message, label).with_help(help)
     });
     of_data
         .into_iter()
@@ -107,22 +102,18 @@ fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -
         .map(|it| serde_json::Value::from(it).to_string())
         .collect();
 
-    Some(Diagnostic {
-        code: Code::STRAY_FILE,
-        message: match strays.len() {
-            1 => format!("{first} is a git or desktop metadata file that would become a znode"),
-            all => format!("{all} git or desktop metadata files, such as {first}, would become znodes"),
-        },
-        primary: declared.label("from", "mounted here"),
-        secondary: None,
-        help: Some(if strays.iter().all(|path| is_directory_file(path)) {
-            format!(
-                "set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = \
+    let message = match strays.len() {
+        1 => format!("{first} is a git or desktop metadata file that would become a znode"),
+        all => format!("{all} git or desktop metadata files, such as {first}, would become znodes"),
+    };
+    let help = if strays.iter().all(|path| is_directory_file(path)) {
+        format!(
+            "set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = \
                  [{}]`",
-                patterns.join(", ")
-            )
-        } else {
-            format!("set `ignore = [{}]` in the [[mount]]", patterns.join(", "))
-        }),
-    })
+            patterns.join(", ")
+        )
+    } else {
+        format!("set `ignore = [{}]` in the [[mount]]", patterns.join(", "))
+    };
+    Some(declared.diagnostic(Code::STRAY_FILE, message).with_help(help))
 }

@@ -269,13 +269,8 @@ impl Checks {
     pub fn idle(&self, desired: &DesiredTree) -> Vec<Diagnostic> {
         let warning = |(rule, _): &(Rule, _)| {
             let (why, help) = rule.unused_reason(desired)?;
-            Some(Diagnostic {
-                code: Code::IDLE_RULE,
-                message: format!("this [[validate]] rule {why}"),
-                primary: rule.declared.clone(),
-                secondary: None,
-                help: Some(help.to_owned()),
-            })
+            let message = format!("this [[validate]] rule {why}");
+            Some(Diagnostic::new(Code::IDLE_RULE, message, rule.declared.clone()).with_help(help))
         };
         self.rules
             .iter()

@@ -102,16 +102,11 @@ pub(super) fn compile(
         let options = jsonschema::options().with_base_uri(parts[0].address.clone());
         let error = match options.with_retriever(Known::of(&parts)).build(&parts[0].value) {
             Ok(validator) => {
-                let warning = accepts_everything(&parts[0].value).then(|| Diagnostic {
-                    code: Code::IDLE_RULE,
-                    message: format!("the schema {} accepts every value", printable(&parts[0].path)),
-                    primary: named.clone(),
-                    secondary: None,
-                    help: Some(
-                        "unknown keywords are ignored: check the spelling of `type`, `properties` and \
-                         `required`"
-                            .to_owned(),
-                    ),
+                let warning = accepts_everything(&parts[0].value).then(|| {
+                    let message = format!("the schema {} accepts every value", printable(&parts[0].path));
+                    let help = "unknown keywords are ignored: check the spelling of `type`, `properties` and \
+                         `required`";
+                    Diagnostic::new(Code::IDLE_RULE, message, named.clone()).with_help(help)
                 });
                 files.extend(parts.into_iter().map(|it| (it.path, it.source.bytes.clone())));
                 return Ok((validator, warning));
@@ -195,7 +190,7 @@ fn part(
     });
     let values = document.values().map_err(|error| {
         let message = printed(format!("{subject} is not {}", document.format), &error.message);
-        wrong(message, label_at(&source, error.at..error.at))
+        wrong(message, Label::new(&source, error.at..error.at))
     })?;
 
     let value = values.into_iter().next().unwrap_or_default();
@@ -267,7 +262,9 @@ fn reference(parts: &[Part], address: &str) -> Option<Label> {
             let value = text[key.end..].split(['\n', ',', '}']).next();
             value.is_some_and(|value| value.contains(name))
         };
-        references.find(names_it).map(|span| label_at(&part.source, span))
+        references
+            .find(names_it)
+            .map(|span| Label::new(&part.source, span))
     })
 }
 
@@ -281,31 +278,14 @@ fn invalid(parts: &[Part], error: &ValidationError<'_>) -> Box<Diagnostic> {
         None => error.masked_with("the value").to_string().replace(TOP, ""),
     };
     let message = printed(format!("{} is not a valid JSON Schema", part.path), &detail);
-    wrong(message, label_at(&part.source, span))
-}
-
-fn label_at(source: &Arc<SourceFile>, span: std::ops::Range<usize>) -> Label {
-    Label {
-        source: Arc::clone(source),
-        span,
-        text: String::new(),
-    }
+    wrong(message, Label::new(&part.source, span))
 }
 
 fn too_large(message: String, primary: Label) -> Box<Diagnostic> {
-    let mut diagnostic = wrong(message, primary);
-    diagnostic.help = Some("simplify the schema; this limit is fixed".to_owned());
-    diagnostic
+    Box::new(wrong(message, primary).with_help("simplify the schema; this limit is fixed"))
 }
 
 fn wrong(message: String, primary: Label) -> Box<Diagnostic> {
-    Box::new(Diagnostic {
-        code: Code::BAD_SCHEMA,
-        message,
-        primary,
-        secondary: None,
-        help: Some(
-            "commit the schema and every file that it refers to; remote schemas are not fetched".to_owned(),
-        ),
-    })
+    let help = "commit the schema and every file that it refers to; remote schemas are not fetched";
+    Box::new(Diagnostic::new(Code::BAD_SCHEMA, message, primary).with_help(help))
 }

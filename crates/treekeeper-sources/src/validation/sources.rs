@@ -44,10 +44,7 @@ impl Sources<'_> {
                 code: finding.code,
                 primary: label.unwrap_or_else(|| in_data(&finding, finding.path.as_str().to_owned())),
                 help: finding.help().map(str::to_owned),
-                secondary: finding.rule.map(|rule| Label {
-                    text: "required by this rule".to_owned(),
-                    ..rule
-                }),
+                secondary: finding.rule.map(|rule| rule.with_text("required by this rule")),
                 message: finding.message,
             }
         };
@@ -102,10 +99,8 @@ impl Sources<'_> {
         let property =
             properties.find(|it| it.key.as_str().is_some() && it.key.as_str() == finding.key.as_deref());
         let origin = property.map(|it| &it.origin).or(found.nodes.last())?;
-        Some(Label {
-            text: String::new(),
-            ..self.at_definition(finding, &origin.source, origin.span().start)
-        })
+        let label = self.at_definition(finding, &origin.source, origin.span().start);
+        Some(label.with_text(""))
     }
 
     /// Returns the first word of the line that defines the data; if they hold secrets, the rest is masked.
@@ -137,9 +132,5 @@ impl Sources<'_> {
 /// Returns a label in a file whose content is exactly the data.
 fn in_data(finding: &Finding, name: String) -> Label {
     let bytes = finding.shown.clone().into_bytes();
-    Label {
-        source: Arc::new(SourceFile { name, bytes }),
-        span: finding.span.clone(),
-        text: String::new(),
-    }
+    Label::new(&Arc::new(SourceFile { name, bytes }), finding.span.clone())
 }

@@ -8,13 +8,9 @@ use treekeeper_treefile::{Diagnostic, Label};
 pub fn wildcard_warning(glob: &str, label: Label) -> Option<Diagnostic> {
     let found = unsupported(glob)?;
     let wildcard = printable(found);
-    Some(Diagnostic {
-        code: Code::UNSUPPORTED_WILDCARD,
-        message: format!("{wildcard} is not a supported wildcard and is matched literally"),
-        primary: label,
-        secondary: None,
-        help: Some(printable(&cure(glob, found)).into_owned()),
-    })
+    let message = format!("{wildcard} is not a supported wildcard and is matched literally");
+    let help = cure(glob, found);
+    Some(Diagnostic::new(Code::UNSUPPORTED_WILDCARD, message, label).with_help(printable(&help)))
 }
 
 /// Returns the globs that replace one with this wildcard.

@@ -12,7 +12,7 @@ use treekeeper_model::{
 };
 use treekeeper_treefile::{Diagnostic, FileProperty};
 
-use super::draft::{Draft, DraftId, Drafts, Place};
+use super::draft::{Draft, DraftId, Drafts};
 use super::join::{Joined, property_place};
 use super::refusal::{self, Limit, Sources};
 use super::{Graft, LayerLimits};
@@ -23,21 +23,17 @@ pub(super) fn finish(
     base: &ZnodePath,
     limits: &LayerLimits,
 ) -> Result<Graft, Vec<Diagnostic>> {
-    let Joined {
-        mut drafts,
-        sources,
-        diagnostics,
-    } = joined;
+    let roots = roots(&joined.drafts);
     let mut finisher = Finisher {
-        sources: &sources,
+        drafts: joined.drafts,
+        sources: &joined.sources,
         limits,
-        diagnostics,
+        diagnostics: joined.diagnostics,
         data: ChunkBuilder::default(),
         live_parents: Vec::new(),
     };
 
-    let roots = roots(&drafts);
-    let places = finisher.tree(&mut drafts, base);
+    let places = finisher.tree(base);
 
     if finisher.diagnostics.is_empty() {
         // All data were encoded into one buffer, and each node now gets its slice of it.
@@ -64,6 +60,7 @@ fn roots(drafts: &Drafts) -> BTreeMap<Box<str>, RootScope> {
 }
 
 struct Finisher<'a> {
+    drafts: Drafts,
     sources: &'a Sources,
     limits: &'a LayerLimits,
     diagnostics: Vec<Diagnostic>,
@@ -82,9 +79,10 @@ struct PendingNode {
 
 impl Finisher<'_> {
     /// Returns the tree, with the span of each node's data.
-    fn tree(&mut self, drafts: &mut Drafts, base: &ZnodePath) -> Tree<Span> {
+    fn tree(&mut self, base: &ZnodePath) -> Tree<Span> {
         // A draft is a merged node that is not encoded yet. Draft 0 is the root, which does not count.
-        let all = drafts.nodes.iter().skip(1).filter(|draft| draft.defined).count();
+        let drafts = &self.drafts.nodes[1..];
+        let all = drafts.iter().filter(|draft| draft.defined).count();
         let mut tree = Tree::new(Span::default());
         let base_bytes = if base.is_root() { 0 } else { base.as_str().len() };
         let top = PendingNode {
@@ -93,125 +91,86 @@ impl Finisher<'_> {
             depth: base.names().count(),
             path_bytes: base_bytes,
         };
-        self.check_child_names(drafts, 0);
+        self.check_child_names(0);
 
         let mut stack = Vec::new();
-        push_children(drafts, &top, tree.root(), &mut stack);
+        push_children(&self.drafts, &top, tree.root(), &mut stack);
         let mut znodes = 0;
         while let Some(pending) = stack.pop() {
-            if drafts.nodes[pending.draft].defined {
+            if self.drafts.nodes[pending.draft].defined {
                 znodes += 1;
             }
             // The limit is reported once, at the first znode that exceeds it.
-            if drafts.nodes[pending.draft].defined && znodes == self.limits.znodes + 1 {
-                let place = drafts.nodes[pending.draft].place;
-                self.refuse(
-                    drafts,
-                    pending.draft,
-                    place,
-                    Limit::Znodes,
-                    all,
-                    self.limits.znodes,
-                );
+            if self.drafts.nodes[pending.draft].defined && znodes == self.limits.znodes + 1 {
+                self.refuse(pending.draft, Limit::Znodes, all);
             }
-            self.check(drafts, &pending);
+            self.check(&pending);
 
-            let data = self.data(drafts, pending.draft);
-            let Draft { name, defined, .. } = &drafts.nodes[pending.draft];
+            let data = self.data(pending.draft);
+            let Draft { name, defined, .. } = &self.drafts.nodes[pending.draft];
             let id = tree.add(pending.parent, name, data);
             if !*defined {
                 self.live_parents.push(id);
             }
-            push_children(drafts, &pending, id, &mut stack);
+            push_children(&self.drafts, &pending, id, &mut stack);
         }
         tree
     }
 
     /// Checks the limits at one node; a limit of paths is reported where a branch first exceeds it.
-    fn check(&mut self, drafts: &Drafts, pending: &PendingNode) {
+    fn check(&mut self, pending: &PendingNode) {
         let limits = self.limits;
-        let place = drafts.nodes[pending.draft].place;
-        let name_bytes = drafts.nodes[pending.draft].name.len() + 1;
+        let name_bytes = self.drafts.nodes[pending.draft].name.len() + 1;
 
         if pending.depth == limits.depth + 1 {
-            self.refuse(
-                drafts,
-                pending.draft,
-                place,
-                Limit::Depth,
-                pending.depth,
-                limits.depth,
-            );
+            self.refuse(pending.draft, Limit::Depth, pending.depth);
         }
         if pending.path_bytes > limits.path_bytes && pending.path_bytes - name_bytes <= limits.path_bytes {
-            self.refuse(
-                drafts,
-                pending.draft,
-                place,
-                Limit::Path,
-                pending.path_bytes,
-                limits.path_bytes,
-            );
+            self.refuse(pending.draft, Limit::Path, pending.path_bytes);
         }
 
-        self.check_child_names(drafts, pending.draft);
+        self.check_child_names(pending.draft);
     }
 
-    fn check_child_names(&mut self, drafts: &Drafts, id: DraftId) {
-        let children = &drafts.nodes[id].children;
-        let bytes: usize = children.iter().map(|child| drafts.nodes[*child].name.len()).sum();
-        if bytes <= self.limits.child_names_bytes {
-            return;
+    fn check_child_names(&mut self, id: DraftId) {
+        let nodes = &self.drafts.nodes;
+        let children = &nodes[id].children;
+        let bytes: usize = children.iter().map(|child| nodes[*child].name.len()).sum();
+        if bytes > self.limits.child_names_bytes {
+            self.refuse(id, Limit::ChildNames, bytes);
         }
-        let Some(last) = children.last() else {
-            return;
-        };
-
-        // No line defines the root, so its last child stands for it.
-        let place = if id == 0 {
-            drafts.nodes[*last].place
-        } else {
-            drafts.nodes[id].place
-        };
-        self.refuse(
-            drafts,
-            id,
-            place,
-            Limit::ChildNames,
-            bytes,
-            self.limits.child_names_bytes,
-        );
     }
 
-    fn refuse(
-        &mut self,
-        drafts: &Drafts,
-        id: DraftId,
-        place: Place,
-        limit: Limit,
-        actual: usize,
-        allowed: usize,
-    ) {
-        let path = if id == 0 { "/".to_owned() } else { drafts.path(id) };
+    /// Reports that a node exceeds a limit.
+    fn refuse(&mut self, id: DraftId, limit: Limit, actual: usize) {
+        let nodes = &self.drafts.nodes;
+        let (path, place) = match nodes[id].children.last() {
+            // No line defines the root, so its last child stands for it.
+            Some(last) if id == 0 => ("/".to_owned(), nodes[*last].place),
+            _ => (self.drafts.path(id), nodes[id].place),
+        };
+
+        let (code, message, help) = limit.exceeded(&path, actual);
+        let remark = format!("the limit is {}", limit.allowed(self.limits));
+        let label = refusal::label(self.sources, place, remark);
         self.diagnostics
-            .push(refusal::limit(self.sources, place, limit, &path, actual, allowed));
+            .push(Diagnostic::new(code, message, label).with_help(help));
     }
 
     /// Encodes the data of a node, removes its properties from the draft, and returns the data's span.
-    fn data(&mut self, drafts: &mut Drafts, id: DraftId) -> Span {
-        if !drafts.nodes[id].defined {
+    fn data(&mut self, id: DraftId) -> Span {
+        if !self.drafts.nodes[id].defined {
             return Span::default();
         }
 
-        let (properties, owners) = sorted_properties(&mut drafts.nodes[id]);
-        let place = drafts.nodes[id].place;
+        let (properties, owners) = sorted_properties(&mut self.drafts.nodes[id]);
+        let place = self.drafts.nodes[id].place;
         let entries = properties.iter().map(|property| (&property.key, &property.value));
         match self.data.add(|out| encode_entries(entries, out)) {
             Ok(span) => {
                 let bytes = (span.1 - span.0) as usize;
-                let allowed = self.limits.node_data_bytes;
-                if bytes > allowed {
-                    self.refuse(drafts, id, place, Limit::Data, bytes, allowed);
+                if bytes > self.limits.node_data_bytes {
+                    self.refuse(id, Limit::Data, bytes);
                 }
                 span
             }
@@ -228,12 +187,9 @@ impl Finisher<'_> {
                     let owner = owners.get(index).copied().unwrap_or(place.file);
                     property_place(owner, &properties[index])
                 });
-                self.diagnostics.push(refusal::not_encodable(
-                    self.sources,
-                    place,
-                    &drafts.path(id),
-                    &error,
-                ));
+                let path = self.drafts.path(id);
+                self.diagnostics
+                    .push(refusal::not_encodable(self.sources, place, &path, &error));
                 Span::default()
             }
         }

@@ -8,12 +8,14 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{EncodeError, RESERVED_ROOTS, SourceFile};
 use treekeeper_treefile::{Diagnostic, Label};
 
+use super::LayerLimits;
 use super::draft::Place;
 
 /// The source files that labels refer to.
 pub(super) type Sources = [Arc<SourceFile>];
 
-fn label(sources: &Sources, place: Place, text: impl Into<String>) -> Label {
+/// Returns the label for a place in one of the files.
+pub(super) fn label(sources: &Sources, place: Place, text: impl Into<String>) -> Label {
     let source = &sources[place.file as usize];
     let length = source.bytes.len();
     let start = (place.at as usize).min(length);
@@ -120,20 +122,17 @@ impl Limit {
         };
         (code, message, format!("the limit is set by limits.{key}"))
     }
-}
 
-/// Returns the diagnostic for a tree that exceeds a limit at the node called `path`.
-pub(super) fn limit(
-    sources: &Sources,
-    place: Place,
-    limit: Limit,
-    path: &str,
-    actual: usize,
-    allowed: usize,
-) -> Diagnostic {
-    let (code, message, help) = limit.exceeded(path, actual);
-    let label = label(sources, place, format!("the limit is {allowed}"));
-    Diagnostic::new(code, message, label).with_help(help)
+    /// Returns the configured value of this limit.
+    pub(super) fn allowed(self, limits: &LayerLimits) -> usize {
+        match self {
+            Limit::Znodes => limits.znodes,
+            Limit::Depth => limits.depth,
+            Limit::Path => limits.path_bytes,
+            Limit::Data => limits.node_data_bytes,
+            Limit::ChildNames => limits.child_names_bytes,
+        }
+    }
 }
 
 /// Returns the diagnostic for properties that cannot be stored.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     DesiredNode, DesiredTree, FileFinding, KEEP_FILE, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId,
-    SOLR_DATA_FILE, SharedBytes, SourceFile, ZnodePath, printable,
+    SOLR_DATA_FILE, SharedBytes, SourceFile, printable,
 };
 use treekeeper_treefile::budget::Budget;
 use treekeeper_treefile::{Diagnostic, GitFilterOutput};
@@ -327,12 +327,14 @@ impl Grafter<'_> {
         let tree = &self.desired.tree;
         let limits = self.limits;
         let mut found = Vec::new();
-        let mut refuse = |limit: Limit, at: ZnodePath, actual: usize, allowed: usize| {
-            found.push(refusal::limit(declared, limit, &at, actual, allowed));
+        let mut refuse = |limit: Limit, id: NodeId, actual: usize| {
+            let (code, message, help) = limit.exceeded(tree.path(id).as_str(), actual);
+            let message = format!("{message}; the limit is {}", limit.allowed(limits));
+            found.push(declared.diagnostic(code, message).with_help(help));
         };
 
         if tree.len() > limits.znodes {
-            refuse(Limit::Znodes, tree.path(top), tree.len(), limits.znodes);
+            refuse(Limit::Znodes, top, tree.len());
         }
 
         let at = &declared.mount.at;
@@ -340,11 +342,11 @@ impl Grafter<'_> {
         while let Some((id, depth, path_bytes)) = stack.pop() {
             // Excess depth or length is reported where a branch first exceeds the limit.
             if depth > limits.depth {
-                refuse(Limit::Depth, tree.path(id), depth, limits.depth);
+                refuse(Limit::Depth, id, depth);
                 continue;
             }
             if path_bytes > limits.path_bytes {
-                refuse(Limit::Path, tree.path(id), path_bytes, limits.path_bytes);
+                refuse(Limit::Path, id, path_bytes);
                 continue;
             }
 
@@ -355,7 +357,7 @@ impl Grafter<'_> {
                 stack.push((child, depth + 1, path_bytes + 1 + bytes));
             }
             if names > limits.child_names_bytes {
-                refuse(Limit::ChildNames, tree.path(id), names, limits.child_names_bytes);
+                refuse(Limit::ChildNames, id, names);
             }
         }
 

@@ -9,7 +9,7 @@ use treekeeper_treefile::{Diagnostic, GitFilterOutput};
 
 use super::names::is_shared_by_name;
 use super::{DeclaredMount, Kind, MountEntry};
-use crate::refusal::{Limit, reserved_root};
+use crate::refusal::reserved_root;
 
 /// Returns the path of a mount's file for use in messages.
 pub(super) fn path(declared: &DeclaredMount, name: &str) -> String {
@@ -196,19 +196,6 @@ pub(super) fn twice(declared: &DeclaredMount, at: &ZnodePath, first: Option<&Dec
         secondary: first.map(|first| first.label("at", "and here")),
         ..Diagnostic::new(Code::MOUNTED_TWICE, message, declared.label("at", "mounted here")).with_help(help)
     }
-}
-
-/// Returns the diagnostic for a tree that exceeds a limit at the znode `at`.
-pub(super) fn limit(
-    declared: &DeclaredMount,
-    limit: Limit,
-    at: &ZnodePath,
-    actual: usize,
-    allowed: usize,
-) -> Diagnostic {
-    let (code, message, help) = limit.exceeded(at.as_str(), actual);
-    let message = format!("{message}; the limit is {allowed}");
-    declared.diagnostic(code, message).with_help(help)
 }
 
 /// Refuses a `leaves` file that is too large to parse.

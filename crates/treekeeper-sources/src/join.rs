@@ -51,14 +51,6 @@ pub(super) fn join(
         base_count,
         ranks,
         overlay,
-        // Names such as `zookeeper` are reserved only at the root. Below another base, only the base matters.
-        reserved: if base.is_root() {
-            RootNames::Judged
-        } else {
-            RootNames::Free {
-                reserved: base.is_reserved(),
-            }
-        },
         base: base.clone(),
         parents,
         waiting: BTreeMap::new(),
@@ -71,15 +63,6 @@ pub(super) fn join(
         sources: joiner.sources,
         diagnostics: joiner.diagnostics,
     }
-}
-
-/// The position of the files' top-level nodes in the live tree, for the check of reserved names.
-#[derive(Clone, Copy, Debug)]
-enum RootNames {
-    /// The nodes are top-level znodes of the live tree too.
-    Judged,
-    /// The nodes are below a base, which may itself be reserved.
-    Free { reserved: bool },
 }
 
 /// A node of a file.
@@ -97,7 +80,6 @@ struct Joiner {
     /// The layer of each file.
     ranks: Vec<usize>,
     overlay: Overlay,
-    reserved: RootNames,
     base: ZnodePath,
     parents: Parents,
     /// Nodes written as paths, by depth, path and file, so that parents come before children.
@@ -200,15 +182,22 @@ impl Joiner {
             Some(part) if part.len() != node.name.len() => part.into(),
             _ => std::mem::take(&mut node.name),
         };
+        let properties = std::mem::take(&mut node.properties);
+        let id = self.add_draft(name, parent, place);
+        self.drafts.nodes[id].defined = true;
+        self.drafts.nodes[id].properties = properties;
+        id
+    }
+
+    /// Adds a draft that is not defined, and that its parent does not list yet.
+    fn add_draft(&mut self, name: Box<str>, parent: DraftId, place: Place) -> DraftId {
+        let trim = !self.sources[place.file as usize].name.ends_with(".zkx");
         self.drafts.nodes.push(Draft {
             name,
             parent,
-            children: Vec::new(),
             place,
-            defined: true,
-            trim: !self.sources[written.file].name.ends_with(".zkx"),
-            properties: std::mem::take(&mut node.properties),
-            owners: Vec::new(),
+            trim,
+            ..Draft::default()
         });
         self.drafts.nodes.len() - 1
     }
@@ -384,17 +373,7 @@ impl Joiner {
             .fold(0, |node, name| match self.drafts.child(node, name) {
                 Ok(child) => child,
                 Err(at) => {
-                    let id = self.drafts.nodes.len();
-                    self.drafts.nodes.push(Draft {
-                        name: name.into(),
-                        parent: node,
-                        children: Vec::new(),
-                        place,
-                        defined: false,
-                        trim: !self.sources[written.file].name.ends_with(".zkx"),
-                        properties: Vec::new(),
-                        owners: Vec::new(),
-                    });
+                    let id = self.add_draft(name.into(), node, place);
                     self.drafts.nodes[node].children.insert(at, id);
                     id
                 }
@@ -420,9 +399,11 @@ impl Joiner {
     /// Refuses a top-level node of a file if its name, `root` where it is a path, is reserved.
     fn refuse_reserved(&mut self, written: FileNodeRef, root: Option<&str>) -> bool {
         let name = root.unwrap_or(&self.files[written.file][written.node].name);
-        let refused = match self.reserved {
-            RootNames::Judged => RESERVED_ROOTS.contains(&name),
-            RootNames::Free { reserved } => reserved,
+        // Names such as `zookeeper` are reserved only at the root. Below another base, only the base matters.
+        let refused = if self.base.is_root() {
+            RESERVED_ROOTS.contains(&name)
+        } else {
+            self.base.is_reserved()
         };
         if refused {
             let root = self.base.names().next().unwrap_or(name);

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::{Mount, Overlay, SourceFile, Text, Value};
+use treekeeper_model::{Mount, Overlay, SourceFile, Text, Value, ZnodePath};
 use treekeeper_treefile::{FileValues, parse_with};
 
 use super::Rules;
@@ -26,7 +26,7 @@ pub struct LaterDefinitions<'a> {
 }
 
 /// The value of each property by its znode and key. The znode itself has neither a key nor a value.
-type Definitions = BTreeMap<(String, Option<Text>), Option<Value>>;
+type Definitions = BTreeMap<(ZnodePath, Option<Text>), Option<Value>>;
 
 /// Returns whether the `later` files of the same znode, lowest layer first, override a change of a `leaves` file.
 pub fn are_leaves_overridden(
@@ -89,7 +89,7 @@ impl<'a> LaterDefinitions<'a> {
         referring.all(|(key, _)| self.has(key))
     }
 
-    fn has(&self, key: &(String, Option<Text>)) -> bool {
+    fn has(&self, key: &(ZnodePath, Option<Text>)) -> bool {
         match self.rules.overlay {
             Overlay::Merge => self.definitions.contains_key(key),
             Overlay::Replace => self.definitions.contains_key(&(key.0.clone(), None)),
@@ -111,18 +111,12 @@ fn definitions(file: &Arc<SourceFile>, rules: &Rules) -> Option<Definitions> {
     }
 
     let mut definitions = Definitions::new();
-    let mut parents = vec![(tree.nodes.first()?, String::new())];
-    while let Some((parent, above)) = parents.pop() {
-        for child in &parent.children {
-            let node = &tree.nodes[*child as usize];
-            let path = node.parts().fold(above.clone(), |path, name| path + "/" + name);
-            for property in &node.properties {
-                let key = (path.clone(), Some(property.key.clone()));
-                definitions.insert(key, Some(property.value.clone()));
-            }
-            definitions.insert((path.clone(), None), None);
-            parents.push((node, path));
+    for (_, node, path) in tree.walk(ZnodePath::root()).skip(1) {
+        for property in &node.properties {
+            let key = (path.clone(), Some(property.key.clone()));
+            definitions.insert(key, Some(property.value.clone()));
         }
+        definitions.insert((path, None), None);
     }
     Some(definitions)
 }

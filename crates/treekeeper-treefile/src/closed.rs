@@ -19,11 +19,7 @@ pub fn closed_znodes(tree: &FileTree) -> Vec<ZnodePath> {
     }
 
     let mut closed = Vec::new();
-    let mut waiting = vec![(0, ZnodePath::root())];
-    while let Some((index, above)) = waiting.pop() {
-        let node = &tree.nodes[index];
-        let path = node.parts().fold(above, |path, name| path.join(name));
-        waiting.extend(node.children.iter().map(|child| (*child as usize, path.clone())));
+    for (index, _, path) in tree.walk(ZnodePath::root()) {
         if marked.contains(&index) {
             closed.push(path);
         }

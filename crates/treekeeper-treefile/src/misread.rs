@@ -109,12 +109,8 @@ fn property(start: usize, line: &str) -> Option<Property<'_>> {
 fn owners(source: &Arc<SourceFile>, limits: &ParseLimits) -> HashMap<usize, ZnodePath> {
     let (tree, _) = parse_with(Arc::clone(source), limits, &FileValues::Names);
     let mut owners = HashMap::new();
-    let mut waiting = vec![(0, ZnodePath::root())];
-    while let Some((index, parent)) = waiting.pop() {
-        let node = &tree.nodes[index];
-        let path = node.parts().fold(parent, |path, name| path.join(name));
+    for (_, node, path) in tree.walk(ZnodePath::root()) {
         owners.extend(node.properties.iter().map(|it| (it.at as usize, path.clone())));
-        waiting.extend(node.children.iter().map(|child| (*child as usize, path.clone())));
     }
     owners
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::{SourceFile, Text, Value};
+use treekeeper_model::{SourceFile, Text, Value, ZnodePath};
 
 /// A property, symbolic link (key ends in ` ->`) or property link (key ends in ` =>`) of a node.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +42,20 @@ pub struct FileTree {
     pub source: Arc<SourceFile>,
     /// All nodes; parents come before their children.
     pub nodes: Vec<FileNode>,
+}
+
+impl FileTree {
+    /// Returns each node with its index and its path, parents first. The first node is the root, at `top`.
+    pub fn walk(&self, top: ZnodePath) -> impl Iterator<Item = (usize, &FileNode, ZnodePath)> {
+        let mut waiting = vec![(0, top)];
+        std::iter::from_fn(move || {
+            let (index, above) = waiting.pop()?;
+            let node = &self.nodes[index];
+            let path = node.parts().fold(above, |path, name| path.join(name));
+            waiting.extend(node.children.iter().map(|child| (*child as usize, path.clone())));
+            Some((index, node, path))
+        })
+    }
 }
 
 /// The initial capacity for a node's properties, enough for most nodes.

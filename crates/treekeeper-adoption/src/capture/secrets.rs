@@ -80,9 +80,7 @@ pub fn files_with_secrets(
     };
 
     let mut found = BTreeSet::new();
-    let mut waiting = vec![(0, above.clone())];
-    while let Some((node, path)) = waiting.pop() {
-        let node = &tree.nodes[node];
+    for (_, node, path) in tree.walk(above.clone()) {
         let mut by_file: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for property in &node.properties {
             by_file
@@ -96,16 +94,6 @@ pub fn files_with_secrets(
             has_secrets(&path, &data, &rules.secret_names)
         });
         found.extend(by_file.into_keys());
-
-        let child = |child: usize| {
-            (
-                child,
-                tree.nodes[child]
-                    .parts()
-                    .fold(path.clone(), |path, it| path.join(it)),
-            )
-        };
-        waiting.extend(node.children.iter().map(|it| child(*it as usize)));
     }
     found
 }

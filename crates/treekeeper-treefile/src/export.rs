@@ -36,6 +36,17 @@ pub struct LeftOut {
     pub reason: String,
 }
 
+impl LeftOut {
+    /// Describes a znode that is left out with everything below it.
+    pub fn new(tree: &LiveTree, id: NodeId, reason: String) -> LeftOut {
+        LeftOut {
+            path: tree.path(id),
+            below: tree.walk_from(id).count() - 1,
+            reason,
+        }
+    }
+}
+
 /// Returns the tree below `start` as a tree file that can be read within `limits`.
 pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &ParseLimits) -> Exported {
     let limits = ParseLimits {
@@ -59,7 +70,9 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
         let printed = Printer::new(tree, options, PrintPurpose::File, &unusual).print(start);
         let RoundTrip { text, values, found } = round_trip(tree, &unusual.raw, options, printed, &limits);
         if found.is_empty() {
-            let left_out = reasons.into_iter().map(|(id, reason)| left_out(tree, id, reason));
+            let left_out = reasons
+                .into_iter()
+                .map(|(id, reason)| LeftOut::new(tree, id, reason));
             let mut left_out: Vec<LeftOut> = left_out.collect();
             left_out.sort_by(|left, right| left.path.cmp(&right.path));
             // A descendant of an omitted znode is counted with that znode.
@@ -121,14 +134,6 @@ fn unread(tree: &LiveTree, start: NodeId) -> Vec<(NodeId, String)> {
     let ids = tree.unread_from(start);
     ids.map(|id| (id, "the znode's ACL denies read access".to_owned()))
         .collect()
-}
-
-fn left_out(tree: &LiveTree, id: NodeId, reason: String) -> LeftOut {
-    LeftOut {
-        path: tree.path(id),
-        below: tree.walk_from(id).count() - 1,
-        reason,
-    }
 }
 
 /// The printed text, and the result of parsing it again.

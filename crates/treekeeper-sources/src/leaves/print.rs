@@ -66,11 +66,7 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
             .children(id)
             .any(|child| tree.content(child).ephemeral_owner.is_none());
         if let Some(reason) = reason(tree, start, id, limits) {
-            printed.left_out.push(LeftOut {
-                path: tree.path(id),
-                below: tree.walk_from(id).count() - 1,
-                reason,
-            });
+            printed.left_out.push(LeftOut::new(tree, id, reason));
             continue;
         }
 

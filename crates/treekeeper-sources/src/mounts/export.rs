@@ -64,11 +64,7 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
             has_children: false,
         });
         if let Some(reason) = reason {
-            exported.left_out.push(LeftOut {
-                path: tree.path(id),
-                below: tree.walk_from(id).count() - 1,
-                reason,
-            });
+            exported.left_out.push(LeftOut::new(tree, id, reason));
         }
         if !is_left_out {
             stack.extend(tree.children(id).rev().map(|child| (child, place)));

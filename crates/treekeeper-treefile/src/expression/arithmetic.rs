@@ -48,7 +48,7 @@ fn float(number: &Number) -> EvalResult<f64> {
 }
 
 /// Returns an integer result: a long if an operand was one or if it does not fit an int.
-fn integer(value: BigInt, is_long: bool) -> EvalResult<PyValue> {
+pub(super) fn integer(value: BigInt, is_long: bool) -> EvalResult<PyValue> {
     if value.bits() > INTEGER_BITS_MAX {
         return Err(too_many_bits());
     }
@@ -58,7 +58,7 @@ fn integer(value: BigInt, is_long: bool) -> EvalResult<PyValue> {
     })
 }
 
-fn too_many_bits() -> super::ExpressionError {
+pub(super) fn too_many_bits() -> super::ExpressionError {
     limit(format!("the integer has more than {INTEGER_BITS_MAX} bits"))
 }
 
@@ -166,10 +166,7 @@ fn integers(operator: &str, left: &Number, right: &Number) -> EvalResult<PyValue
     // The one quotient that does not fit an int makes its remainder a long, too.
     let overflows = matches!((left, right), (Number::Int(i64::MIN), Number::Int(-1)));
     let is_long = overflows || matches!(left, Number::Long(_)) || matches!(right, Number::Long(_));
-    let Some(a) = big(left) else {
-        unreachable!("both are integers")
-    };
-    let Some(b) = big(right) else {
+    let (Some(a), Some(b)) = (big(left), big(right)) else {
         unreachable!("both are integers")
     };
 

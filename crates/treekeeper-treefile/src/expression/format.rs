@@ -7,8 +7,8 @@ use treekeeper_model::code::Code;
 
 use super::error::{EvalResult, ExpressionError, limit, type_error};
 use super::float_text::{FloatConversion, float_text, str_float};
-use super::limits::{STEPS_MAX, STRING_BYTES_MAX};
-use super::sequence::decode_ascii;
+use super::limits::STEPS_MAX;
+use super::sequence::{decode_ascii, fits};
 use super::value::PyValue;
 
 /// The part between `%` and the letter.
@@ -129,15 +129,6 @@ impl Output {
         };
         fits(length)
     }
-}
-
-fn fits(length: usize) -> EvalResult<()> {
-    if length > STRING_BYTES_MAX {
-        return Err(limit(format!(
-            "the string has more than {STRING_BYTES_MAX} bytes"
-        )));
-    }
-    Ok(())
 }
 
 impl<'a> Arguments<'a> {

@@ -3,13 +3,12 @@
 use std::ops::Range;
 
 use num_bigint::BigInt;
-use num_traits::ToPrimitive;
 use treekeeper_model::code::Code;
 
-use super::error::{EvalResult, ExpressionError, limit};
+use super::error::{EvalResult, ExpressionError};
 use super::limits::INTEGER_BITS_MAX;
-use super::strings;
 use super::value::PyValue;
+use super::{arithmetic, strings};
 
 /// A token.
 #[derive(Clone, Debug)]
@@ -70,11 +69,14 @@ pub(crate) fn tokens(text: &str) -> EvalResult<Vec<Token>> {
 /// Returns the token that begins at the offset `at`.
 fn token(text: &str, at: usize) -> EvalResult<Token> {
     let rest = &text[at..];
-    if let Some((value, length)) = strings::literal(rest, at)? {
-        return Ok(Token {
-            kind: Kind::String(value),
+    let found = |kind, length: usize| {
+        Ok(Token {
+            kind,
             span: at..at + length,
-        });
+        })
+    };
+    if let Some((value, length)) = strings::literal(rest, at)? {
+        return found(Kind::String(value), length);
     }
 
     let first = rest.as_bytes()[0];
@@ -82,10 +84,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
     if first.is_ascii_digit() || (first == b'.' && second_is_digit) {
         let length = number_length(rest.as_bytes());
         let value = number(&rest[..length]).map_err(|error| error.at(at..at + length))?;
-        return Ok(Token {
-            kind: Kind::Number(value),
-            span: at..at + length,
-        });
+        return found(Kind::Number(value), length);
     }
 
     if first.is_ascii_alphabetic() || first == b'_' {
@@ -93,17 +92,11 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
             .bytes()
             .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
             .count();
-        return Ok(Token {
-            kind: Kind::Name(rest[..length].to_owned()),
-            span: at..at + length,
-        });
+        return found(Kind::Name(rest[..length].to_owned()), length);
     }
 
     match OPERATORS.iter().find(|operator| rest.starts_with(**operator)) {
-        Some(operator) => Ok(Token {
-            kind: Kind::Operator(operator),
-            span: at..at + operator.len(),
-        }),
+        Some(operator) => found(Kind::Operator(operator), operator.len()),
         None => {
             let character = rest.chars().next().unwrap_or(' ');
             let shown = treekeeper_model::quoted(&character.to_string());
@@ -208,20 +201,10 @@ fn integer(text: &str, digits: &str, radix: u32) -> EvalResult<PyValue> {
     let digits = digits.trim_end_matches('l');
     // A digit is more than 3 bits only in hexadecimal; this bounds the work in advance.
     if digits.len() as u64 > INTEGER_BITS_MAX {
-        return Err(limit(format!(
-            "the integer has more than {INTEGER_BITS_MAX} bits"
-        )));
+        return Err(arithmetic::too_many_bits());
     }
     let value = BigInt::parse_bytes(digits.as_bytes(), radix).ok_or_else(|| malformed(text))?;
-    if value.bits() > INTEGER_BITS_MAX {
-        return Err(limit(format!(
-            "the integer has more than {INTEGER_BITS_MAX} bits"
-        )));
-    }
-    Ok(match value.to_i64() {
-        Some(small) if !is_long => PyValue::Int(small),
-        _ => PyValue::Long(value),
-    })
+    arithmetic::integer(value, is_long)
 }
 
 fn malformed(text: &str) -> ExpressionError {

@@ -197,16 +197,18 @@ impl Parser<'_> {
         self.depth += 1;
         // The outermost level is not inside anything.
         if self.depth > NESTING_MAX + 1 {
-            return Err(limit(format!(
-                "the expression is nested more than {NESTING_MAX} levels deep"
-            ))
-            .at(self.span()));
+            return Err(self.too_deep());
         }
         Ok(())
     }
 
     fn leave(&mut self) {
         self.depth -= 1;
+    }
+
+    fn too_deep(&self) -> ExpressionError {
+        let message = format!("the expression is nested more than {NESTING_MAX} levels deep");
+        limit(message).at(self.span())
     }
 
     fn ends_list(&self) -> bool {
@@ -260,29 +262,30 @@ impl Parser<'_> {
     }
 
     fn logic_or(&mut self) -> EvalResult<SyntaxNode> {
-        let start = self.span().start;
-        let first = self.logic_and()?;
-        if !self.is_word("or") {
-            return Ok(first);
-        }
-        let mut operands = vec![first];
-        while self.take_word("or") {
-            operands.push(self.logic_and()?);
-        }
-        Ok(self.node(start, Expr::Logic(false, operands)))
+        self.logic("or", Self::logic_and)
     }
 
     fn logic_and(&mut self) -> EvalResult<SyntaxNode> {
+        self.logic("and", Self::negation)
+    }
+
+    /// Parses operands that `word` joins.
+    fn logic(
+        &mut self,
+        word: &str,
+        operand: fn(&mut Self) -> EvalResult<SyntaxNode>,
+    ) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
-        let first = self.negation()?;
-        if !self.is_word("and") {
+        let first = operand(self)?;
+        if !self.is_word(word) {
             return Ok(first);
         }
+
         let mut operands = vec![first];
-        while self.take_word("and") {
-            operands.push(self.negation()?);
+        while self.take_word(word) {
+            operands.push(operand(self)?);
         }
-        Ok(self.node(start, Expr::Logic(true, operands)))
+        Ok(self.node(start, Expr::Logic(word == "and", operands)))
     }
 
     fn negation(&mut self) -> EvalResult<SyntaxNode> {

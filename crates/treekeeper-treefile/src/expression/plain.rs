@@ -338,7 +338,7 @@ mod tests {
             "truex",
         ];
         for expression in plain {
-            let evaluated = evaluate(expression).unwrap().to_value().unwrap();
+            let evaluated = evaluate(expression).unwrap().into_value().unwrap();
             let read = read(expression).expect(expression);
             let mut json = Vec::new();
             let mut expected = Vec::new();

@@ -32,7 +32,7 @@ fn join_texts(left: &Text, right: &Text) -> Text {
     }
 }
 
-fn fits(bytes: usize) -> EvalResult<()> {
+pub(super) fn fits(bytes: usize) -> EvalResult<()> {
     if bytes > STRING_BYTES_MAX {
         return Err(limit(format!(
             "the string has more than {STRING_BYTES_MAX} bytes"

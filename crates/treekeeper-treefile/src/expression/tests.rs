@@ -266,7 +266,7 @@ proptest::proptest! {
         tokens in proptest::collection::vec(proptest::sample::select(SOUP.to_vec()), 0..40)
     ) {
         if let Ok(value) = evaluate(&tokens.join(" ")) {
-            let _ = value.to_value();
+            let _ = value.into_value();
         }
     }
 }

@@ -123,19 +123,11 @@ impl PyValue {
         }
     }
 
-    /// Returns the value as `json.dumps` stores it.
-    ///
-    /// # Errors
-    /// Byte strings that are not UTF-8, infinities and NaN, lone surrogates, tuples as keys.
-    pub fn to_value(&self) -> EvalResult<Value> {
-        self.clone().into_value()
-    }
-
-    /// Returns the value of a property called `key`: as [`PyValue::to_value`], except that the byte string of
+    /// Returns the value of a property called `key`: as [`PyValue::into_value`], except that the byte string of
     /// a `string_value` stays bytes.
     ///
     /// # Errors
-    /// As [`PyValue::to_value`].
+    /// As [`PyValue::into_value`].
     pub fn to_property_value(self, key: &str) -> EvalResult<Value> {
         match self {
             PyValue::Bytes(bytes) if key == "string_value" => Ok(Value::Bytes(bytes.into_boxed_slice())),
@@ -143,10 +135,10 @@ impl PyValue {
         }
     }
 
-    /// Converts the value to the JSON value that Python's `json.dumps` would store.
+    /// Returns the value as `json.dumps` stores it.
     ///
     /// # Errors
-    /// As [`PyValue::to_value`].
+    /// Byte strings that are not UTF-8, infinities and NaN, lone surrogates, tuples as keys.
     pub(crate) fn into_value(self) -> EvalResult<Value> {
         Ok(match self {
             PyValue::None => Value::Null,
@@ -165,13 +157,7 @@ impl PyValue {
                 .with_help("write a finite number, or a string such as 'inf'"));
             }
             PyValue::Bytes(bytes) => Value::String(Text::from(utf8(bytes)?)),
-            PyValue::Text(text) if text.as_str().is_some() => Value::String(text),
-            PyValue::Text(_) => {
-                return Err(ExpressionError::new(
-                    Code::NOT_JSON,
-                    "a string with an unpaired surrogate cannot be stored",
-                ));
-            }
+            PyValue::Text(text) => Value::String(storable(text)?),
             PyValue::List(items) | PyValue::Tuple(items) => Value::Array(
                 items
                     .into_iter()
@@ -198,6 +184,14 @@ fn utf8(bytes: Vec<u8>) -> EvalResult<String> {
     })
 }
 
+fn storable(text: Text) -> EvalResult<Text> {
+    if text.as_str().is_none() {
+        let message = "a string with an unpaired surrogate cannot be stored";
+        return Err(ExpressionError::new(Code::NOT_JSON, message));
+    }
+    Ok(text)
+}
+
 /// Turns a dict into an object; of keys that become equal, the one whose repr sorts last wins.
 fn object(mut entries: Vec<(PyValue, PyValue)>) -> EvalResult<Value> {
     if entries.len() > 1
@@ -220,13 +214,7 @@ fn object(mut entries: Vec<(PyValue, PyValue)>) -> EvalResult<Value> {
 fn key_text(key: PyValue) -> EvalResult<Text> {
     Ok(match key {
         PyValue::Bytes(bytes) => Text::from(utf8(bytes)?),
-        PyValue::Text(text) if text.as_str().is_some() => text,
-        PyValue::Text(_) => {
-            return Err(ExpressionError::new(
-                Code::NOT_JSON,
-                "a string with an unpaired surrogate cannot be stored",
-            ));
-        }
+        PyValue::Text(text) => storable(text)?,
         PyValue::None => Text::from("null"),
         PyValue::Long(value) => Text::from(value.to_string()),
         PyValue::Float(value) if !value.is_finite() => {

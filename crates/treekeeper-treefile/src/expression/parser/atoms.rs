@@ -8,7 +8,6 @@ use super::super::limits::NESTING_MAX;
 use super::super::sequence::concatenate;
 use super::super::value::PyValue;
 use super::{Expr, KEYWORDS, Parser, SyntaxNode, unsupported};
-use crate::expression::error::limit;
 
 impl Parser<'_> {
     pub(super) fn trailers(&mut self) -> EvalResult<SyntaxNode> {
@@ -18,14 +17,11 @@ impl Parser<'_> {
         while let Some(operator) = self.one_of(&["(", "[", "."]) {
             count += 1;
             if self.depth + count > NESTING_MAX {
-                return Err(limit(format!(
-                    "the expression is nested more than {NESTING_MAX} levels deep"
-                ))
-                .at(self.span()));
+                return Err(self.too_deep());
             }
             node = match operator {
                 "[" => self.subscript(start, node)?,
-                "(" => self.call(start, node)?,
+                "(" => self.call(start)?,
                 _ => self.attribute(start, node)?,
             };
         }
@@ -34,7 +30,7 @@ impl Parser<'_> {
 
     /// Skips a call, which is refused only if it is evaluated. If the callee is itself refused, its error is
     /// the better one.
-    fn call(&mut self, start: usize, callee: SyntaxNode) -> EvalResult<SyntaxNode> {
+    fn call(&mut self, start: usize) -> EvalResult<SyntaxNode> {
         self.advance();
         while !self.is_operator(")") {
             while self.take_operator("*") || self.take_operator("**") {}
@@ -47,7 +43,6 @@ impl Parser<'_> {
             }
         }
         self.expect(")")?;
-        let _ = callee;
         Ok(self.refused(
             start,
             Code::CALL,

@@ -36,12 +36,6 @@ struct Arguments<'a> {
     steps: usize,
 }
 
-/// The kind of result: one unicode value turns all of it into unicode.
-enum Output {
-    Bytes(Vec<u8>),
-    Unicode(Vec<u32>),
-}
-
 /// A part of the result.
 enum Part {
     Bytes(Vec<u8>),
@@ -60,11 +54,11 @@ pub(crate) fn format(format: &PyValue, arguments: &PyValue) -> EvalResult<PyValu
     let first = match format {
         PyValue::Bytes(bytes) => {
             let points: Vec<u32> = bytes.iter().map(|byte| u32::from(*byte)).collect();
-            run(&points, arguments, Output::Bytes(Vec::new()))?
+            run(&points, arguments, false)?
         }
         PyValue::Text(text) => {
             let points: Vec<u32> = text.code_points().collect();
-            run(&points, arguments, Output::Unicode(Vec::new()))?
+            run(&points, arguments, true)?
         }
         _ => unreachable!("the caller formats strings only"),
     };
@@ -76,20 +70,20 @@ pub(crate) fn format(format: &PyValue, arguments: &PyValue) -> EvalResult<PyValu
         unreachable!("only bytes start again")
     };
     let points: Vec<u32> = decode_ascii(bytes)?.code_points().collect();
-    match run(&points, arguments, Output::Unicode(Vec::new()))? {
+    match run(&points, arguments, true)? {
         Some(value) => Ok(value),
         None => unreachable!("unicode takes unicode"),
     }
 }
 
-/// Formats into `output`; `None` if bytes met unicode.
-fn run(format: &[u32], arguments: &PyValue, mut output: Output) -> EvalResult<Option<PyValue>> {
+/// Returns the formatted string; `None` if bytes met unicode, which turns the whole result into unicode.
+fn run(format: &[u32], arguments: &PyValue, is_unicode: bool) -> EvalResult<Option<PyValue>> {
     let mut arguments = Arguments::new(arguments);
-    let is_unicode = matches!(output, Output::Unicode(_));
+    let mut output = Vec::new();
     let mut at = 0;
     while at < format.len() {
         if format[at] != u32::from(b'%') {
-            output.push_point(format[at]);
+            output.push(format[at]);
             at += 1;
             continue;
         }
@@ -97,37 +91,25 @@ fn run(format: &[u32], arguments: &PyValue, mut output: Output) -> EvalResult<Op
         let Some(part) = conversion(format, &mut at, &mut arguments, is_unicode)? else {
             return Ok(None);
         };
-        output.push(part)?;
+        match part {
+            Part::Bytes(bytes) if is_unicode => output.extend(decode_ascii(&bytes)?.code_points()),
+            Part::Bytes(bytes) => output.extend(bytes.into_iter().map(u32::from)),
+            Part::Text(text) => output.extend(text.code_points()),
+        }
+        fits(output.len())?;
     }
     if arguments.counts && arguments.next < arguments.values.len() {
         return Err(wrong("the format string does not use all arguments"));
     }
-    Ok(Some(match output {
-        Output::Bytes(bytes) => PyValue::Bytes(bytes),
-        Output::Unicode(points) => PyValue::Text(Text::from_code_points(points)),
-    }))
+    Ok(Some(string(&output, is_unicode)))
 }
 
-impl Output {
-    fn push_point(&mut self, point: u32) {
-        match self {
-            Output::Bytes(bytes) => bytes.push(point as u8),
-            Output::Unicode(points) => points.push(point),
-        }
-    }
-
-    fn push(&mut self, part: Part) -> EvalResult<()> {
-        match (&mut *self, part) {
-            (Output::Bytes(out), Part::Bytes(bytes)) => out.extend(bytes),
-            (Output::Unicode(out), Part::Bytes(bytes)) => out.extend(decode_ascii(&bytes)?.code_points()),
-            (Output::Unicode(out), Part::Text(text)) => out.extend(text.code_points()),
-            (Output::Bytes(_), Part::Text(_)) => unreachable!("conversion starts again instead"),
-        }
-        let length = match self {
-            Output::Bytes(bytes) => bytes.len(),
-            Output::Unicode(points) => points.len(),
-        };
-        fits(length)
+/// Returns code points as a string of the format string's kind.
+fn string(points: &[u32], is_unicode: bool) -> PyValue {
+    if is_unicode {
+        PyValue::Text(Text::from_code_points(points.iter().copied()))
+    } else {
+        PyValue::Bytes(points.iter().map(|point| *point as u8).collect())
     }
 }
 
@@ -270,12 +252,7 @@ fn key(format: &[u32], at: &mut usize, is_unicode: bool) -> EvalResult<PyValue> 
             _ => {}
         }
         if depth == 0 {
-            let name = &format[start..*at - 1];
-            return Ok(if is_unicode {
-                PyValue::Text(Text::from_code_points(name.iter().copied()))
-            } else {
-                PyValue::Bytes(name.iter().map(|point| *point as u8).collect())
-            });
+            return Ok(string(&format[start..*at - 1], is_unicode));
         }
     }
     Err(wrong("a name in the format string has no closing parenthesis"))

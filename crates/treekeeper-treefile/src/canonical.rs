@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use treekeeper_model::SourceFile;
 
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use super::{Diagnostic, FileNode, FileTree, FileValues, ParseLimits, parse_with, statements};
 
 pub use changes::changes;
@@ -70,9 +70,8 @@ struct Content<'a> {
 
 impl<'a> Content<'a> {
     fn new(line: &'a str) -> Content<'a> {
-        let blank = |character| u8::try_from(character).is_ok_and(lines::blank);
-        let line = line.trim_end_matches(blank);
-        let text = line.trim_start_matches(blank);
+        let line = line.trim_end_matches(is_blank);
+        let text = line.trim_start_matches(is_blank);
         Content {
             text,
             indent: line.len() - text.len(),
@@ -167,10 +166,12 @@ impl Formatter {
 
 /// Returns a statement with one space around its operator; the text after the operator is unchanged.
 fn spaced(content: &str) -> String {
-    let blank = |character| u8::try_from(character).is_ok_and(lines::blank);
     let after = |name: &str, sign: &str| {
-        let rest = content[name.len()..].trim_start_matches(blank);
-        let rest = rest.strip_prefix(sign).unwrap_or(rest).trim_start_matches(blank);
+        let rest = content[name.len()..].trim_start_matches(is_blank);
+        let rest = rest
+            .strip_prefix(sign)
+            .unwrap_or(rest)
+            .trim_start_matches(is_blank);
         format!("{name} {sign} {rest}")
     };
     match lines::read(content) {
@@ -183,7 +184,7 @@ fn spaced(content: &str) -> String {
         } => {
             // A quoted name ends with a quote.
             let end = lines::offset(content, name) + name.len();
-            let end = end + usize::from(content[1..].starts_with(blank));
+            let end = end + usize::from(content[1..].starts_with(is_blank));
             format!("{} : {kind}", &content[..end])
         }
         Line::Node { kind: None, .. } | Line::BadLink | Line::Unrecognized => content.to_owned(),

@@ -32,7 +32,7 @@ fn marked_nodes(text: &str) -> BTreeSet<usize> {
     let mut marked = BTreeSet::new();
     let mut next = 1;
     for (_, statement) in statements(text) {
-        let content = statement.trim_matches(|character| u8::try_from(character).is_ok_and(lines::blank));
+        let content = statement.trim_matches(lines::is_blank);
         if content.starts_with('#') {
             if letters(content).starts_with(&letters(MARK)) {
                 marked.insert(next);

@@ -7,7 +7,7 @@ use std::ops::Range;
 use treekeeper_model::Value;
 use treekeeper_model::python::{Prefix, write_lines, write_repr};
 
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use super::statements::first_statements;
 use crate::expression::literal_length;
 
@@ -142,7 +142,6 @@ impl Statement<'_> {
 /// Returns the statements, starting with the line at an offset.
 fn from(text: &str, at: usize) -> impl Iterator<Item = Statement<'_>> {
     let first = text[..at].rfind('\n').map_or(0, |end| end + 1);
-    let is_blank = |character: char| u8::try_from(character).is_ok_and(lines::blank);
     first_statements(&text[first..]).filter_map(move |(start, line)| {
         let content = line.trim_matches(is_blank);
         (!content.is_empty() && !content.starts_with('#')).then(|| Statement {

@@ -9,7 +9,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::file_path::{below, leads_outside, spelled};
 use treekeeper_model::{SharedBytes, SourceFile, Text, Value, printable};
 
-use super::lines::{self, Line, blank};
+use super::lines::{self, Line};
 use super::{GitFilterOutput, statements};
 use crate::expression::{self, ExpressionError};
 
@@ -111,8 +111,7 @@ fn fault(message: String, help: &str) -> ExpressionError {
 fn named(expression: &str) -> Result<String, ExpressionError> {
     let literal = &expression[1..];
     let length = expression::literal_length(literal).filter(|length| {
-        let rest =
-            literal[*length..].trim_start_matches(|character: char| u8::try_from(character).is_ok_and(blank));
+        let rest = literal[*length..].trim_start_matches(lines::is_blank);
         rest.is_empty() || rest.starts_with('#')
     });
     let Some(length) = length else {
@@ -154,7 +153,7 @@ pub fn named_files(file: &SourceFile) -> Vec<String> {
 
 /// Returns the file that the value of a line names, relative to its tree file.
 pub fn named_in(line: &str) -> Option<String> {
-    let content = line.trim_matches(|it: char| u8::try_from(it).is_ok_and(blank));
+    let content = line.trim_matches(lines::is_blank);
     match lines::read(content) {
         Line::Property { expression, .. } | Line::QuotedProperty { expression, .. }
             if expression.starts_with('@') && !content.starts_with('#') =>

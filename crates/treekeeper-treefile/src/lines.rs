@@ -31,6 +31,11 @@ pub(super) const fn blank(byte: u8) -> bool {
     matches!(byte, b'\t'..=b'\r' | b' ')
 }
 
+/// Like [`blank`], for a character.
+pub(super) fn is_blank(character: char) -> bool {
+    u8::try_from(character).is_ok_and(blank)
+}
+
 /// Parses `content`, which is neither empty nor has white space at its ends.
 #[inline(always)]
 pub(super) fn read(content: &str) -> Line<'_> {
@@ -129,7 +134,6 @@ fn quoted_property(content: &str) -> Option<(usize, usize)> {
 ///
 /// zc.zk reads no line whose first word is a slash. There are no escapes: names hold no control characters.
 fn quoted_node(content: &str) -> Option<(&str, Option<&str>)> {
-    let is_blank = |character: char| u8::try_from(character).is_ok_and(blank);
     let quoted = content
         .strip_prefix('/')
         .filter(|rest| rest.starts_with(is_blank))?;

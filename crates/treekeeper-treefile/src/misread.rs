@@ -9,7 +9,7 @@ use treekeeper_model::{Affected, FileFinding, SourceFile, ZnodePath};
 use treekeeper_secrets::{SecretNames, is_secret_place, looks_secret};
 
 use super::diagnostic::file_findings;
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use super::{Diagnostic, FileValues, Label, ParseLimits, parse_with, statements};
 use crate::expression::{may_be_misread, misread_parts};
 
@@ -78,7 +78,6 @@ struct Property<'a> {
 }
 
 fn property(start: usize, line: &str) -> Option<Property<'_>> {
-    let is_blank = |character| u8::try_from(character).is_ok_and(lines::blank);
     let line = line.trim_end_matches(is_blank);
     let content = line.trim_start_matches(is_blank);
     if content.is_empty() || content.starts_with('#') {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use treekeeper_model::text_file::text_start;
 use treekeeper_secrets::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
 
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use super::statements;
 use crate::expression;
 
@@ -204,10 +204,6 @@ fn property<'a>(content: &'a str, line: Line<'a>) -> (Cow<'a, str>, usize) {
             (name.into(), word.map_or(content.len(), |end| end + 1))
         }
     }
-}
-
-fn is_blank(character: char) -> bool {
-    u8::try_from(character).is_ok_and(lines::blank)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::iter;
 
 use treekeeper_model::text_file::text_start;
 
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use crate::expression;
 
 /// A statement's length, without its line end.
@@ -55,13 +55,12 @@ fn expression_start(line: &[u8]) -> Option<usize> {
         return None;
     }
     let text = std::str::from_utf8(line).ok()?;
-    let blank = |character| u8::try_from(character).is_ok_and(lines::blank);
-    let content = text.trim_matches(blank);
+    let content = text.trim_matches(is_blank);
     match lines::read(content) {
         Line::Property { expression, .. } | Line::QuotedProperty { expression, .. }
             if !content.starts_with('#') =>
         {
-            Some(text.trim_end_matches(blank).len() - expression.len())
+            Some(text.trim_end_matches(is_blank).len() - expression.len())
         }
         _ => None,
     }

@@ -8,7 +8,7 @@ use treekeeper_model::SourceFile;
 use treekeeper_model::code::Code;
 use treekeeper_secrets::SecretNames;
 
-use super::lines::{self, Line};
+use super::lines::{self, Line, is_blank};
 use super::misread::misread_values;
 use super::{Diagnostic, Label, ParseLimits, statements};
 use crate::expression::{self, accidental_arithmetic};
@@ -55,7 +55,6 @@ fn may_be_odd(line: &[u8]) -> bool {
 
 /// Returns the warning about the line that begins at the offset `start`, if it has one.
 fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnostic> {
-    let is_blank = |character| u8::try_from(character).is_ok_and(lines::blank);
     let content = line.trim_end_matches(is_blank);
     let at = start + content.len() - content.trim_start_matches(is_blank).len();
     let content = content.trim_start_matches(is_blank);

@@ -7,7 +7,7 @@
 use std::fmt;
 
 use smart_default::SmartDefault;
-use treekeeper_model::{DesiredTree, ZnodePath, decode};
+use treekeeper_model::{DesiredTree, ZnodePath, counted, decode};
 
 use super::Plan;
 use super::property::removed;
@@ -172,13 +172,9 @@ impl fmt::Display for OverBudget {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let exceeded = |(_, lost, all): &&(Box<str>, usize, usize)| !self.budget.covers(*lost, *all);
         let Some((root, lost, all)) = self.roots.iter().find(exceeded) else {
-            let planned = self.planned;
+            let planned = counted(self.planned, "znode");
             let limit = self.budget.znodes_max;
-            let plural = if planned == 1 { "" } else { "s" };
-            return write!(
-                formatter,
-                "the plan deletes {planned} znode{plural}; the limit is {limit}"
-            );
+            return write!(formatter, "the plan deletes {planned}; the limit is {limit}");
         };
         let root = shown(root);
         let percent = percent(*lost, *all);

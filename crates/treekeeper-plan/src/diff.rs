@@ -15,8 +15,7 @@ use smart_default::SmartDefault;
 use treekeeper_model::dubbo::is_empty_group;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{
-    DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode, has_defined_data, json_object,
-    written_over,
+    DesiredTree, LiveTree, NodeId, RootScope, ZnodePath, decode, has_defined_data, json_object, written_over,
 };
 
 use self::reach::Mounts;
@@ -455,19 +454,10 @@ impl Differ<'_> {
     }
 
     fn desired_path(&self, id: NodeId) -> ZnodePath {
-        spell(&self.options.base, &self.desired.tree, id)
+        let path = self.desired.tree.path(id);
+        if self.options.base.is_root() {
+            return path;
+        }
+        self.options.base.join(&path.as_str()[1..])
     }
-}
-
-/// Returns the path of a node other than the root, in a tree rooted at `base`, in one allocation: plans may
-/// have a million changes.
-fn spell<T>(base: &ZnodePath, tree: &Tree<T>, id: NodeId) -> ZnodePath {
-    let mut names = Vec::with_capacity(16);
-    let mut at = id;
-    while at != tree.root() {
-        names.push(tree.name(at));
-        at = tree.parent(at);
-    }
-    names.reverse();
-    base.join(&names.join("/"))
 }

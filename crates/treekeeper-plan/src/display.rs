@@ -282,14 +282,7 @@ fn number(count: usize, noun: &str) -> String {
 }
 
 fn thousands(count: usize) -> String {
-    let digits = count.to_string();
-    let first = (digits.len() + 2) % 3 + 1;
-    let mut out = digits[..first].to_owned();
-    for group in digits.as_bytes()[first..].chunks(3) {
-        out.push(',');
-        out.extend(group.iter().map(|digit| char::from(*digit)));
-    }
-    out
+    treekeeper_model::thousands(count as u64)
 }
 
 /// The colour of a line, which indicates the kind of change.

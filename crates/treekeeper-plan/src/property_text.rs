@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
-use treekeeper_model::{Text, Value, json_value_verbatim};
+use treekeeper_model::{Text, Value, counted, json_value_verbatim};
 use treekeeper_secrets::{MASK, is_redacted};
 
 use self::lists::{ItemChange, item_changes};
@@ -114,8 +114,11 @@ impl PropertyView<'_> {
 
         let last = text.last().map_or(0, |(number, _)| *number);
         let width = last.to_string().len();
-        let plural = if last == 1 { "" } else { "s" };
-        let mut lines = vec![head(format!("{}: {last} line{plural}", label_of(key, value)))];
+        let mut lines = vec![head(format!(
+            "{}: {}",
+            label_of(key, value),
+            counted(last, "line")
+        ))];
         let shown = self.width.map_or(text.len(), |_| WHOLE_LINES_MAX);
         lines.extend(text.iter().take(shown).map(|(number, line)| {
             let line = format!("{number:>width$}  {}", excerpt::cut(escaped(line), self.width));
@@ -414,9 +417,8 @@ impl PropertyView<'_> {
                 .collect(),
             Value::String(target) if link(key).is_some() => escaped(&target.to_str_lossy()),
             Value::Bytes(bytes) if self.width.is_some() && std::str::from_utf8(bytes).is_err() => {
-                let plural = if bytes.len() == 1 { "" } else { "s" };
                 let hash = treekeeper_model::hex(&Sha256::digest(self.secrets.bytes(bytes)));
-                format!("{} byte{plural} (sha256 {}…)", bytes.len(), &hash[..8])
+                format!("{} (sha256 {}…)", counted(bytes.len(), "byte"), &hash[..8])
             }
             _ => value_text(key, value, self.secrets),
         }

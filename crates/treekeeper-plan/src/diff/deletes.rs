@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::{NodeId, Subtrees, ZnodePath};
 
-use super::{Differ, spell};
+use super::Differ;
 use crate::{Change, Orphan, OrphanReason, SpareReason, Spared};
 
 impl Differ<'_> {
@@ -30,7 +30,7 @@ impl Differ<'_> {
                 Some(SpareReason::HoldsRoleLocks) if self.is_role_lock_request(*id) => {}
                 Some(reason) => {
                     self.plan.spared.push(Spared {
-                        path: spell(&ZnodePath::root(), self.live, *id),
+                        path: self.live.path(*id),
                         reason,
                     });
                 }
@@ -45,7 +45,7 @@ impl Differ<'_> {
             return;
         }
         self.parts.deletes.push(Change::Delete {
-            path: spell(&ZnodePath::root(), self.live, id),
+            path: self.live.path(id),
             version: node.version,
             czxid: node.czxid,
         });

@@ -1,8 +1,8 @@
 //! The rules for sparing live znodes that no file defines.
 
-use treekeeper_model::{KEEP_FILE, NodeId, Share, ZnodePath};
+use treekeeper_model::{KEEP_FILE, NodeId, Share};
 
-use super::{Differ, spell};
+use super::Differ;
 use crate::SpareReason;
 
 /// The owner of a protected znode.
@@ -99,7 +99,7 @@ impl Differ<'_> {
     /// Returns the owner of a protected node; `None` if the node is not protected or the owner is unknown.
     fn protected(&self, id: NodeId) -> Option<Owner> {
         let protections = self.options.protections.as_ref()?;
-        let path = spell(&ZnodePath::root(), self.live, id);
+        let path = self.live.path(id);
         let mut globs = protections.globs.iter().map(|protection| &protection.glob);
         let owner = match protections.deployed.tree.find(&path) {
             Some(_) => Owner::Files,

@@ -1,6 +1,6 @@
 //! Text output of the change of a multi-line text: a summary of the kind of change, then the lines.
 
-use treekeeper_model::{Text, Value};
+use treekeeper_model::{Text, Value, counted};
 use treekeeper_secrets::is_redacted;
 
 use super::{LINES_MAX, PropertyLine, PropertyView, excerpt};
@@ -90,7 +90,7 @@ impl PropertyView<'_> {
         if has_changed_blanks(&exact) {
             let loose = line_diff(old, new, Equality::WithoutBlanks, context);
             if loose.lines.is_empty() {
-                found.formatting = vec![format!("whitespace differs in {}", counted(loose.blanks, ""))];
+                found.formatting = vec![format!("whitespace differs in {}", counted(loose.blanks, "line"))];
                 found.lines = if self.width.is_some() {
                     loose.examples
                 } else {
@@ -102,7 +102,7 @@ impl PropertyView<'_> {
             if is_cut && loose.blanks > 0 {
                 found.formatting = vec![format!(
                     "whitespace differs in {}",
-                    counted(loose.blanks, "other ")
+                    counted(loose.blanks, "other line")
                 )];
                 found.lines = loose.lines;
             }
@@ -147,13 +147,8 @@ fn changed(lines: &[DiffLine], all: usize) -> String {
     match (removed, added) {
         (1, 1) if all == 1 => "1 line changed".to_owned(),
         _ if removed == added => format!("{removed} of {all} lines changed"),
-        (0, _) => format!("{} added", counted(added, "")),
-        (_, 0) => format!("{} removed", counted(removed, "")),
-        _ => format!("{} removed, {added} added", counted(removed, "")),
+        (0, _) => format!("{} added", counted(added, "line")),
+        (_, 0) => format!("{} removed", counted(removed, "line")),
+        _ => format!("{} removed, {added} added", counted(removed, "line")),
     }
-}
-
-fn counted(lines: usize, which: &str) -> String {
-    let plural = if lines == 1 { "" } else { "s" };
-    format!("{lines} {which}line{plural}")
 }

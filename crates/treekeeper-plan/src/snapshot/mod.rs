@@ -10,7 +10,7 @@ mod read;
 mod tests;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use treekeeper_model::cluster::ClusterReading;
@@ -96,37 +96,26 @@ impl Snapshot {
             };
 
             // Add the ancestors as unread placeholders, and copy the subtree below them.
-            let mut parent = found.root();
-            let names: Vec<&str> = path.names().collect();
-            for name in &names[..names.len().saturating_sub(1)] {
-                parent = found
-                    .child(parent, name)
-                    .unwrap_or_else(|| found.add(parent, name, LiveNode::unread()));
-            }
-            self.graft(&mut found, parent, top);
+            let parent = unread_znode(&mut found, &path.parent().unwrap_or_else(ZnodePath::root));
+            found.graft(parent, &self.live, top);
         }
 
         for path in nodes {
             let Some(live) = self.live.find(path) else {
                 continue;
             };
-            let mut node = found.root();
-            for name in path.names() {
-                let child = found.child(node, name);
-                node = child.unwrap_or_else(|| found.add(node, name, LiveNode::unread()));
-            }
+            let node = unread_znode(&mut found, path);
             *found.content_mut(node) = self.live.content(live).clone();
         }
         Ok(found)
     }
+}
 
-    /// Copies a node and its descendants.
-    fn graft(&self, found: &mut LiveTree, parent: NodeId, top: NodeId) {
-        let mut places = BTreeMap::new();
-        for id in self.live.walk_from(top) {
-            let parent = places.get(&self.live.parent(id)).copied().unwrap_or(parent);
-            let place = found.add(parent, self.live.name(id), self.live.content(id).clone());
-            places.insert(id, place);
-        }
+/// Returns the znode at `path`, after adding it and its ancestors as unread if they are missing.
+fn unread_znode(tree: &mut LiveTree, path: &ZnodePath) -> NodeId {
+    let mut id = tree.root();
+    for name in path.names() {
+        id = tree.child_or(id, name, LiveNode::unread());
     }
+    id
 }

@@ -6,6 +6,7 @@
 use std::iter;
 use std::ops::Range;
 
+use treekeeper_model::counted;
 use treekeeper_model::text_file::{readable, text_start};
 use treekeeper_secrets::SecretNames;
 
@@ -50,10 +51,7 @@ pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &SecretNames
 
     let more = changed.saturating_sub(lines_max);
     if more > 0 {
-        text.push_str(&format!(
-            "     and {more} more line{}\n",
-            if more == 1 { "" } else { "s" }
-        ));
+        text.push_str(&format!("     and {}\n", counted(more, "more line")));
     }
     text
 }

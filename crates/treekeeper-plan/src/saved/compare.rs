@@ -8,7 +8,7 @@ use treekeeper_model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
 use treekeeper_secrets::SecretNames;
 
 use super::write::{saved_acls, write_properties, write_properties_as_first_release};
-use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
+use super::{HostsBase, SavedAcl, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
 use crate::{Change, Plan, Secrets};
 
 /// A precondition of a saved plan that no longer holds; safe to print.
@@ -155,9 +155,14 @@ impl SavedPlan {
             .collect();
 
         let mut stale = Vec::new();
-        for (path, acl, version) in saved_acls(plan) {
+        for SavedAcl {
+            path,
+            acl,
+            acl_version,
+        } in saved_acls(plan)
+        {
             let expected = saved.remove(path.as_str()).unwrap_or_else(|| NONE.to_owned());
-            let found = words(&acl.labels(), version);
+            let found = words(&acl, acl_version);
             if expected != found {
                 stale.push(StaleItem::new(path.as_str(), expected, found));
             }

@@ -8,8 +8,8 @@ mod compare;
 mod masks;
 mod write;
 
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 pub use compare::{Remaining, StaleItem};
@@ -41,7 +41,7 @@ pub struct PlanBase {
 }
 
 /// `/hosts` as a plan was made against it.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HostsBase {
     /// The cluster version in `/hosts`, in human-readable form.
@@ -50,7 +50,7 @@ pub struct HostsBase {
 }
 
 /// `/treekeeper/state` as a plan was made against it.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StateBase {
     pub data_version: i32,
@@ -91,7 +91,7 @@ fn state_base(cluster: &ClusterReading) -> Option<StateBase> {
 }
 
 /// The options that a plan was made with.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SavedOptions {
     /// The directory of the tree files in the repository.
@@ -100,11 +100,11 @@ pub struct SavedOptions {
     pub overlay: Overlay,
     /// `--prune-roots`.
     pub prune_roots: bool,
-    /// Whether the plan prunes the deployed commit, and keeps all drift; absent otherwise.
-    #[serde(default)]
-    pub only_prunes: bool,
     /// Which commits bump the version of `/hosts`.
     pub bump: Bump,
+    /// Whether the plan prunes the deployed commit, and keeps all drift; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_prunes: bool,
     /// How the plan handles drift.
     #[serde(default = "unstated_on_drift")]
     pub on_drift: OnDrift,
@@ -137,19 +137,19 @@ pub(crate) struct SavedOperation {
 }
 
 /// An ACL that a saved plan writes.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SavedAcl {
     path: String,
     /// The entries, without the hashes of digest identities.
     acl: Vec<String>,
     /// `None` for a new znode.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     acl_version: Option<i32>,
 }
 
 /// When and by whom a plan was made.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Created {
     /// RFC 3339.

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
+use serde::Serialize;
 use treekeeper_model::acl::Acl;
 use treekeeper_model::{Revision, Text, Value, ZnodePath, Zxid, decode};
 use treekeeper_secrets::{HashKey, SecretNames, first_release};
 
-use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
+use super::{Canonical, Created, DIGEST, KIND, PlanBase, SCHEMA, SavedAcl, SavedOptions};
 use crate::json::{orphan, spared, string, text, write_item, write_value};
 use crate::{Change, Plan, Secrets};
 
@@ -53,16 +54,7 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
 
     let acls = saved_acls(plan);
     if !acls.is_empty() {
-        list(&mut out, "acls", &acls, |out, (path, acl, version)| {
-            out.write_str("{\"path\":")?;
-            string(out, path.as_str())?;
-            out.write_str(",\"acl\":")?;
-            write_item(out, &acl.labels())?;
-            if let Some(version) = version {
-                write!(out, ",\"acl_version\":{version}")?;
-            }
-            out.write_str("}")
-        })?;
+        list(&mut out, "acls", &acls, write_item)?;
     }
 
     // These znodes stay although the files do not define them. Orphans are the top-level znodes that the
@@ -80,11 +72,16 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
 }
 
 /// Returns each ACL that a plan writes, with the ACL version that it expects of an existing znode.
-pub(super) fn saved_acls(plan: &Plan) -> Vec<(&ZnodePath, &Acl, Option<i32>)> {
-    let created = plan.acls.created.iter().map(|(path, acl)| (path, &**acl, None));
+pub(super) fn saved_acls(plan: &Plan) -> Vec<SavedAcl> {
+    let saved = |path: &ZnodePath, acl: &Acl, acl_version| SavedAcl {
+        path: path.to_string(),
+        acl: acl.labels(),
+        acl_version,
+    };
+    let created = plan.acls.created.iter().map(|(path, acl)| saved(path, acl, None));
     let changed = plan.acls.changes.iter();
     created
-        .chain(changed.map(|it| (&it.path, &*it.new, Some(it.old.version))))
+        .chain(changed.map(|it| saved(&it.path, &it.new, Some(it.old.version))))
         .collect()
 }
 
@@ -93,51 +90,20 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
     let base = saving.base;
     write!(out, "{{\n\"kind\":\"{KIND}\",\n\"schema\":{SCHEMA}")?;
     field(out, "treekeeper", saving.treekeeper)?;
-    out.write_str(",\n\"created\":{\"at\":")?;
-    string(out, saving.at)?;
-    out.write_str(",\"by\":")?;
-    string(out, saving.by)?;
-    out.write_str("}")?;
+    let created = Created {
+        at: saving.at.to_owned(),
+        by: saving.by.to_owned(),
+    };
+    field(out, "created", created)?;
     field(out, "zookeeper", saving.zookeeper)?;
-    field(out, "repository", base.repository.as_str())?;
-    field(out, "commit", saving.revision.as_str())?;
-
-    out.write_str(",\n\"options\":{\"path\":")?;
-    string(out, &saving.options.path)?;
-    write!(
-        out,
-        ",\"overlay\":\"{}\",\"prune_roots\":{},\"bump\":\"{}\"",
-        saving.options.overlay.into_str(),
-        saving.options.prune_roots,
-        saving.options.bump.into_str()
-    )?;
-    if saving.options.only_prunes {
-        out.write_str(",\"only_prunes\":true")?;
-    }
-    write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
-    out.write_str("}")?;
+    field(out, "repository", &base.repository)?;
+    field(out, "commit", saving.revision)?;
+    field(out, "options", &saving.options)?;
     // The key of this file's hashes is stored so that they can be recomputed when the plan is applied.
-    field(out, "key", &saving.key.hex())?;
-
+    field(out, "key", saving.key.hex())?;
     // The plan is stale once either of these znodes has changed.
-    out.write_str(",\n\"hosts\":")?;
-    match &base.hosts {
-        None => out.write_str("null")?,
-        Some(hosts) => {
-            out.write_str("{\"version\":")?;
-            string(out, &hosts.version)?;
-            write!(out, ",\"data_version\":{}}}", hosts.data_version)?;
-        }
-    }
-    out.write_str(",\n\"state\":")?;
-    match &base.state {
-        None => out.write_str("null")?,
-        Some(state) => write!(
-            out,
-            "{{\"data_version\":{},\"czxid\":{}}}",
-            state.data_version, state.czxid
-        )?,
-    }
+    field(out, "hosts", &base.hosts)?;
+    field(out, "state", &base.state)?;
 
     let counts = plan.counts();
     write!(
@@ -165,9 +131,9 @@ fn list<W: Write, T>(
     out.write_str("]")
 }
 
-fn field(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
+fn field(out: &mut impl Write, name: &str, value: impl Serialize) -> fmt::Result {
     write!(out, ",\n\"{name}\":")?;
-    string(out, value)
+    write_item(out, &value)
 }
 
 /// Writes one change, with the versions that it expects and a keyed hash of its data.

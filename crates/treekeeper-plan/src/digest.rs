@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use treekeeper_model::{LiveTree, Properties, ZnodePath, decode, hex};
 use treekeeper_secrets::MASK;
 
-use super::json::{string, text, write_value};
+use super::json::{string, write_object};
 use super::{Change, Plan, Secrets};
 
 /// Returns the digest of the plan that would undo `plan`, which was made against `live`.
@@ -59,24 +59,14 @@ pub(super) fn spelled(
     // Writing to a string never fails.
     let _ = string(&mut out, path.as_str());
     if let Some(data) = data {
-        out.push_str(",\"properties\":{");
+        out.push_str(",\"properties\":");
         let properties = decode(data).into_properties();
         let secrets = secrets.among(&[properties.entries()]);
         let unchanged = BTreeMap::from_iter(unchanged.iter().map(|(key, value)| (key, value)));
         let shown = properties
             .iter()
             .filter(|(key, value)| unchanged.get(key) != Some(&value));
-        for (place, (key, value)) in shown.enumerate() {
-            out.push_str(if place > 0 { "," } else { "" });
-            let _ = text(&mut out, key);
-            out.push(':');
-            let _ = if secrets.mask(key, value) {
-                string(&mut out, MASK)
-            } else {
-                write_value(&mut out, value, secrets)
-            };
-        }
-        out.push('}');
+        let _ = write_object(&mut out, shown, secrets, |out, _| string(out, MASK));
     }
     out.push_str("}\n");
     out

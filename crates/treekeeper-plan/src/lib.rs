@@ -185,6 +185,16 @@ impl Change {
         }
     }
 
+    /// Returns the data version and the creation zxid that the znode must have; a new znode has neither.
+    fn expectation(&self) -> (Option<i32>, Option<i64>) {
+        match self {
+            Change::Create { .. } => (None, None),
+            Change::Set { version, czxid, .. } | Change::Delete { version, czxid, .. } => {
+                (Some(version.0), Some(czxid.0))
+            }
+        }
+    }
+
     /// Returns the encoded data that the change writes; `None` for a delete.
     pub fn data(&self) -> Option<&[u8]> {
         match self {

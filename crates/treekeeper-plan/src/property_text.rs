@@ -89,16 +89,7 @@ impl PropertyView<'_> {
 
     /// Returns `key = value`.
     pub fn property(&self, key: &Text, value: &Value) -> String {
-        let alone = PropertyView {
-            secrets: self.secrets.without_hashes(),
-            ..*self
-        };
-        let label = escaped(&key.to_str_lossy());
-        format!(
-            "{}{}",
-            start(&label, key, value),
-            excerpt::cut(alone.value(key, value), self.width)
-        )
+        self.labelled(&escaped(&key.to_str_lossy()), key, value)
     }
 
     /// Returns a property that is added or removed, as `sign` says: a text as its lines, anything else as `key = value`.

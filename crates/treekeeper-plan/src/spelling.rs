@@ -85,16 +85,9 @@ fn write_value(value: &Value, secrets: Secrets<'_>, out: &mut String) {
 
 /// Returns a text with its secrets masked.
 fn masked<'a>(text: &'a Text, secrets: Secrets<'_>) -> Cow<'a, Text> {
-    match text.to_str_lossy() {
-        Cow::Borrowed(readable) => match secrets.text(readable) {
-            Cow::Borrowed(_) => Cow::Borrowed(text),
-            Cow::Owned(masked) => Cow::Owned(Text::from(masked)),
-        },
-        // The text holds a lone surrogate, which masking may drop.
-        Cow::Owned(lossy) => match secrets.text(&lossy) {
-            Cow::Borrowed(_) => Cow::Borrowed(text),
-            Cow::Owned(masked) => Cow::Owned(Text::from(masked)),
-        },
+    match secrets.text(&text.to_str_lossy()) {
+        Cow::Borrowed(_) => Cow::Borrowed(text),
+        Cow::Owned(masked) => Cow::Owned(Text::from(masked)),
     }
 }
 

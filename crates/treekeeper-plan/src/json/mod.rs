@@ -11,7 +11,7 @@ use std::fmt::{self, Write};
 pub(super) use format::write_item;
 pub use types::Changes;
 pub use value::write_data;
-pub(super) use value::{string, text, write_value};
+pub(super) use value::{string, write_object, write_value};
 
 use format::{LazyList, RawJson};
 use treekeeper_model::protect::ProtectedBy;
@@ -144,12 +144,7 @@ fn change<'a>(
         Change::Delete { .. } => (None, None),
     };
 
-    let (version, czxid) = match change {
-        Change::Create { .. } => (None, None),
-        Change::Set { version, czxid, .. } | Change::Delete { version, czxid, .. } => {
-            (Some(version.0), Some(czxid.0))
-        }
-    };
+    let (version, czxid) = change.expectation();
 
     let last_write = about.last_writes.get(index).copied().flatten();
     types::Change {

@@ -15,7 +15,7 @@ pub fn write_data(out: &mut impl Write, path: &ZnodePath, data: &[u8], secrets: 
 }
 
 /// Writes a value, with nested secrets masked.
-pub(crate) fn write_value(out: &mut impl Write, value: &Value, secrets: Secrets<'_>) -> fmt::Result {
+pub(crate) fn write_value<W: Write>(out: &mut W, value: &Value, secrets: Secrets<'_>) -> fmt::Result {
     match value {
         Value::Null => out.write_str("null"),
         Value::Bool(value) => write!(out, "{value}"),
@@ -42,20 +42,32 @@ pub(crate) fn write_value(out: &mut impl Write, value: &Value, secrets: Secrets<
         Value::Object(entries) => {
             // An entry such as `name` can mark its sibling as secret.
             let secrets = secrets.among(&[entries]);
-            out.write_str("{")?;
-            for (place, (key, item)) in entries.iter().enumerate() {
-                out.write_str(if place > 0 { "," } else { "" })?;
-                text(out, key)?;
-                out.write_str(":")?;
-                if secrets.mask(key, item) {
-                    string(out, &secrets.masked(item))?
-                } else {
-                    write_value(out, item, secrets)?
-                }
-            }
-            out.write_str("}")
+            let write_secret = |out: &mut W, secret: &Value| string(out, &secrets.masked(secret));
+            write_object(out, entries, secrets, write_secret)
         }
     }
+}
+
+/// Writes entries as an object, and leaves the values that are secrets to `write_secret`.
+pub(crate) fn write_object<'a, W: Write>(
+    out: &mut W,
+    entries: impl IntoIterator<Item = &'a (Text, Value)>,
+    secrets: Secrets<'_>,
+    write_secret: impl Fn(&mut W, &Value) -> fmt::Result,
+) -> fmt::Result {
+    out.write_str("{")?;
+    for (place, (key, value)) in entries.into_iter().enumerate() {
+        out.write_str(if place > 0 { "," } else { "" })?;
+        // Lone surrogates, which strict readers refuse, become U+FFFD.
+        string(out, &key.to_str_lossy())?;
+        out.write_str(":")?;
+        if secrets.mask(key, value) {
+            write_secret(out, value)?;
+        } else {
+            write_value(out, value, secrets)?;
+        }
+    }
+    out.write_str("}")
 }
 
 fn write_bytes(out: &mut impl Write, bytes: &[u8], secrets: Secrets<'_>) -> fmt::Result {
@@ -69,11 +81,6 @@ fn write_bytes(out: &mut impl Write, bytes: &[u8], secrets: Secrets<'_>) -> fmt:
         "{{\"hex\":\"{}\"}}",
         treekeeper_model::hex(&secrets.bytes(bytes))
     )
-}
-
-/// Writes text; lone surrogates, which strict readers refuse, become U+FFFD.
-pub(crate) fn text(out: &mut impl Write, text: &Text) -> fmt::Result {
-    string(out, &text.to_str_lossy())
 }
 
 /// Writes a JSON string of plain ASCII.

@@ -3,7 +3,6 @@
 //! Items are aligned like the lines of a text: an insertion does not change the items after it.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::ops::Range;
 
 use similar::DiffOp;
 use treekeeper_model::Value;
@@ -108,17 +107,8 @@ fn replaced(old: &[Value], removed: &[usize], new: &[Value], added: &[usize], ch
         let added = &added[after..];
         let gone = removed_end - before;
         let arrived = added_end - after;
-        changes.extend(
-            by_place(0..gone, 0..arrived)
-                .into_iter()
-                .map(|change| match change {
-                    ItemChange::Removed(place) => ItemChange::Removed(removed[place]),
-                    ItemChange::Added(place) => ItemChange::Added(added[place]),
-                    ItemChange::Changed(from, to) | ItemChange::Moved(from, to) => {
-                        ItemChange::Changed(removed[from], added[to])
-                    }
-                }),
-        );
+        let unpaired = by_place(removed[..gone].iter().copied(), added[..arrived].iter().copied());
+        changes.extend(unpaired);
         if let (Some(from), Some(to)) = (removed.get(gone), added.get(arrived)) {
             changes.push(ItemChange::Changed(*from, *to));
         }
@@ -128,7 +118,7 @@ fn replaced(old: &[Value], removed: &[usize], new: &[Value], added: &[usize], ch
 }
 
 /// Pairs the items by index if the ranges have the same length, and otherwise reports all as removed and added.
-fn by_place(old: Range<usize>, new: Range<usize>) -> Vec<ItemChange> {
+fn by_place<I: ExactSizeIterator<Item = usize>>(old: I, new: I) -> Vec<ItemChange> {
     if old.len() == new.len() {
         return old
             .zip(new)

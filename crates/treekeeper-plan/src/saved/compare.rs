@@ -185,7 +185,7 @@ impl SavedPlan {
         parents: &BTreeMap<&ZnodePath, Zxid>,
     ) -> Option<StaleItem> {
         // Both plans must expect the same data version of the same znode, which its czxid identifies.
-        let found = expectation(change);
+        let found = change.expectation();
         let expected = (operation.version, operation.czxid);
         if operation.action != change.action() || found != expected {
             return Some(stale(operation, live));
@@ -262,16 +262,6 @@ impl SavedPlan {
             "the properties that the plan shows",
             "different properties: the plan was edited, or the names in [secrets] changed",
         ))
-    }
-}
-
-/// Returns the data version and the czxid that a change expects.
-fn expectation(change: &Change) -> (Option<i32>, Option<i64>) {
-    match change {
-        Change::Create { .. } => (None, None),
-        Change::Set { version, czxid, .. } | Change::Delete { version, czxid, .. } => {
-            (Some(version.0), Some(czxid.0))
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use treekeeper_model::{Revision, Text, Value, ZnodePath, Zxid, decode};
 use treekeeper_secrets::{HashKey, SecretNames, first_release};
 
 use super::{Canonical, Created, DIGEST, KIND, PlanBase, SCHEMA, SavedAcl, SavedOptions};
-use crate::json::{orphan, spared, string, text, write_item, write_value};
+use crate::json::{orphan, spared, string, write_item, write_object, write_value};
 use crate::{Change, Plan, Secrets};
 
 /// The metadata of a saved plan.
@@ -177,18 +177,9 @@ pub(super) fn write_properties(
 ) -> fmt::Result {
     let properties = decode(data).into_properties();
     let secrets = secrets.among(&[properties.entries()]);
-    out.write_str("{")?;
-    for (place, (key, value)) in properties.iter().enumerate() {
-        out.write_str(if place > 0 { "," } else { "" })?;
-        text(out, key)?;
-        out.write_str(":")?;
-        if secrets.mask(key, value) {
-            write!(out, "{{\"secret\":\"{}\"}}", hash_key.short(&value.to_json()))?
-        } else {
-            write_value(out, value, secrets)?
-        }
-    }
-    out.write_str("}")
+    write_object(out, properties.iter(), secrets, |out, secret| {
+        write!(out, "{{\"secret\":\"{}\"}}", hash_key.short(&secret.to_json()))
+    })
 }
 
 /// Writes the properties as release 0.1.0 showed them, which had different rules for recognizing secrets.

@@ -101,14 +101,10 @@ impl FileSource for CommitFiles<'_> {
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
         // `above` is the repository directory that the caller's paths are relative to.
         let above = self.above.clone();
-        let full = |path: &&str| match (above.as_str(), *path) {
-            (above, ".") => above.to_owned(),
-            ("", path) => path.to_owned(),
-            (above, path) => format!("{above}/{path}"),
-        };
+        let full = |path: &&str| file_path::below(&above, path);
         let paths: Vec<String> = from.iter().map(full).collect();
         // An empty path means the whole tree, for which git expects no path at all.
-        let paths = if paths.iter().any(String::is_empty) {
+        let paths = if paths.iter().any(|path| matches!(path.as_str(), "" | ".")) {
             Vec::new()
         } else {
             paths

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::{Relation, Revision};
+use treekeeper_model::{Relation, Revision, file_path};
 
 use super::error::GitError;
 use super::history::LOG_ONE;
@@ -83,14 +83,7 @@ impl Mirror {
 
     /// Returns the path of a file in the directory of the tree files, relative to the repository's root.
     pub(super) fn full_path(&self, file: &str) -> String {
-        let mut names: Vec<&str> = self.directory.iter().map(String::as_str).collect();
-        if file != "." {
-            names.push(file);
-        }
-        match names.join("/") {
-            top if top.is_empty() => ".".to_owned(),
-            path => path,
-        }
+        file_path::below(&self.directory(), file)
     }
 
     /// Returns those of these commits that are `ancestor` or descend from it; not those that the mirror lacks.
@@ -100,13 +93,11 @@ impl Mirror {
         commits: &[Revision],
     ) -> Result<BTreeSet<Revision>, GitError> {
         let excluded = format!("^{ancestor}");
-        let mut arguments = vec!["rev-list", "--ancestry-path", "--ignore-missing", &excluded];
+        let mut arguments = vec!["--ancestry-path", "--ignore-missing", &excluded];
         arguments.extend(commits.iter().map(Revision::as_str));
-        let output = self.repairing(|mirror| mirror.git(arguments.clone(), Input::Empty))?;
-
-        let text = String::from_utf8_lossy(&output);
-        let between = BTreeSet::from_iter(text.lines().chain([ancestor.as_str()]));
-        let found = commits.iter().filter(|commit| between.contains(commit.as_str()));
+        let mut between = BTreeSet::from_iter(self.rev_list(&arguments)?);
+        between.insert(ancestor.clone());
+        let found = commits.iter().filter(|commit| between.contains(*commit));
         Ok(found.cloned().collect())
     }
 

@@ -92,12 +92,7 @@ impl Mirror {
     /// A git that can't be run, a damaged mirror.
     pub fn ancestors(&mut self, tip: &Revision, count: usize) -> Result<Vec<Revision>, GitError> {
         let limit = format!("--max-count={count}");
-        let arguments = ["rev-list", "--topo-order", &limit, tip.as_str(), "--"];
-        let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
-        Ok(String::from_utf8_lossy(&output)
-            .lines()
-            .filter_map(Revision::parse)
-            .collect())
+        self.rev_list(&["--topo-order", &limit, tip.as_str(), "--"])
     }
 
     /// Returns the first parent of a commit; `None` for a root commit, or at the edge of a shallow clone.
@@ -106,15 +101,13 @@ impl Mirror {
     /// A git that can't be run, a damaged mirror.
     pub fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, GitError> {
         let arguments = [
-            "rev-list",
             "--first-parent",
             "--skip=1",
             "--max-count=1",
             commit.as_str(),
             "--",
         ];
-        let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
-        Ok(Revision::parse(String::from_utf8_lossy(&output).trim_end()))
+        Ok(self.rev_list(&arguments)?.pop())
     }
 
     /// Returns up to `count` commits that `newer` has and `older` lacks, each before its parents.
@@ -129,12 +122,15 @@ impl Mirror {
     ) -> Result<Vec<Revision>, GitError> {
         let limit = format!("--max-count={count}");
         let range = format!("{older}..{newer}");
-        let arguments = ["rev-list", "--topo-order", &limit, &range, "--"];
-        let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
-        Ok(String::from_utf8_lossy(&output)
-            .lines()
-            .filter_map(Revision::parse)
-            .collect())
+        self.rev_list(&["--topo-order", &limit, &range, "--"])
+    }
+
+    /// Returns the commits that `git rev-list` prints for these arguments.
+    pub(super) fn rev_list(&mut self, arguments: &[&str]) -> Result<Vec<Revision>, GitError> {
+        let arguments = [&["rev-list"][..], arguments].concat();
+        let output = self.repairing(|mirror| mirror.git(&arguments, Input::Empty))?;
+        let text = String::from_utf8_lossy(&output);
+        Ok(text.lines().filter_map(Revision::parse).collect())
     }
 
     /// Returns the commits between two commits that touch a tree file, a repository file, or one of these other files

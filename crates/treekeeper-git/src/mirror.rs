@@ -230,8 +230,7 @@ impl Mirror {
         input: Input,
     ) -> Result<(Finished, Vec<u8>), GitError> {
         let mut stdout = Vec::new();
-        let mut invocation = local(repository, arguments, input);
-        invocation.stdout_bytes_max = LIST_BYTES_MAX;
+        let invocation = local(repository, arguments, input);
         let finished = self
             .runner
             .run(invocation, &mut |bytes| stdout.extend_from_slice(bytes))?;

@@ -112,14 +112,7 @@ impl UserClone {
         }
 
         let branches = format!("refs/remotes/{}", remote.name);
-        let first = self.ask(&[
-            "for-each-ref",
-            "--count=1",
-            "--contains",
-            commit.as_str(),
-            &branches,
-        ]);
-        first.is_some_and(|reference| !reference.is_empty())
+        self.has_ref_with(commit, &[&branches])
     }
 
     /// Returns the tip of a local branch, or else of the remote's branch at the last `git fetch`.
@@ -137,8 +130,7 @@ impl UserClone {
     /// Returns whether a commit is in the history of `tip`, or without one, in that of any reference.
     pub fn reaches(&self, tip: Option<&Revision>, commit: &Revision) -> bool {
         let Some(tip) = tip else {
-            let first = self.ask(&["for-each-ref", "--count=1", "--contains", commit.as_str()]);
-            return first.is_some_and(|reference| !reference.is_empty());
+            return self.has_ref_with(commit, &[]);
         };
         self.ask(&["merge-base", "--is-ancestor", commit.as_str(), tip.as_str()])
             .is_some()
@@ -174,6 +166,13 @@ impl UserClone {
     pub fn files_changed_since(&self, base: &Revision) -> Vec<String> {
         let range = format!("{base}...HEAD");
         self.names(&["diff", "--name-only", "-z", "--no-renames", &range, "--"])
+    }
+
+    /// Returns whether a ref contains a commit. Without patterns, every ref counts.
+    fn has_ref_with(&self, commit: &Revision, patterns: &[&str]) -> bool {
+        let arguments = ["for-each-ref", "--count=1", "--contains", commit.as_str()];
+        let first = self.ask(&[&arguments[..], patterns].concat());
+        first.is_some_and(|reference| !reference.is_empty())
     }
 
     /// Resolves a URL that is a relative path against the top of the clone, as git does.

@@ -14,11 +14,10 @@ use std::time::{Duration, Instant};
 use treekeeper_process::progress::NOTE;
 use treekeeper_process::{Event, Process, keep_end};
 
-use super::environment::Environment;
 use super::error::{GitError, Limit};
 use super::halt::Halt;
 use super::holder;
-use super::options::{GitOptions, ProcessLimits};
+use super::options::GitOptions;
 use super::text::useful_lines;
 use super::url::{GitUrl, Transport};
 
@@ -97,12 +96,7 @@ pub(crate) struct Finished {
 /// Runs git processes for one repository.
 #[derive(Clone, Debug)]
 pub(crate) struct Runner {
-    limits: ProcessLimits,
-    environment: Environment,
-    url: GitUrl,
-    halt: Halt,
-    borrowed_objects: Vec<PathBuf>,
-    is_temporary: bool,
+    options: GitOptions,
     /// Set once the server has answered with a redirect.
     is_redirected: OnceLock<()>,
 }
@@ -111,12 +105,7 @@ impl Runner {
     /// Returns a runner for the repository at `url`.
     pub(crate) fn new(options: &GitOptions) -> Runner {
         Runner {
-            limits: options.limits.clone(),
-            environment: options.environment.clone(),
-            url: options.url.clone(),
-            halt: options.halt.clone(),
-            borrowed_objects: options.borrowed_objects.clone(),
-            is_temporary: options.is_temporary,
+            options: options.clone(),
             is_redirected: OnceLock::new(),
         }
     }
@@ -137,6 +126,7 @@ impl Runner {
 
         let started = Instant::now();
         let own = self
+            .options
             .limits
             .wall_max
             .filter(|wall| !wall.is_zero())
@@ -149,11 +139,11 @@ impl Runner {
                 RemoteAccess::Remote(silence_max) => silence_max,
             },
             stdout_bytes_max: invocation.stdout_bytes_max,
-            halt: self.halt.clone(),
+            halt: self.options.halt.clone(),
             // A wait for a remote on another machine is reported to the user.
-            awaited: match (invocation.access, self.url.transport()) {
+            awaited: match (invocation.access, self.options.url.transport()) {
                 (RemoteAccess::Local, _) | (_, Transport::Local) => None,
-                (RemoteAccess::Remote(_), _) => Some(self.url.clone()),
+                (RemoteAccess::Remote(_), _) => Some(self.options.url.clone()),
             },
         };
 
@@ -219,7 +209,7 @@ impl Runner {
             "false"
         };
         command.args(["-c", &format!("http.followRedirects={follows}")]);
-        let is_local = self.url.transport() == Transport::Local;
+        let is_local = self.options.url.transport() == Transport::Local;
         if is_local {
             command.args(["-c", "protocol.file.allow=always"]);
         }
@@ -231,7 +221,7 @@ impl Runner {
         command.args(&invocation.arguments);
 
         command.env_clear();
-        command.envs(self.environment.passed());
+        command.envs(self.options.environment.passed());
         // Each thread may reserve an arena, and on a machine with many cores they would fill the address
         // space.
         command.env("MALLOC_ARENA_MAX", "2");
@@ -243,11 +233,11 @@ impl Runner {
             .env("GIT_DEFAULT_REF_FORMAT", "files")
             .env(holder::OWNER, holder::owner());
         // A fetch that saw the borrowed objects would leave them out of the mirror.
-        let may_borrow = self.is_temporary || matches!(invocation.access, RemoteAccess::Local);
-        if may_borrow && !self.borrowed_objects.is_empty() {
+        let may_borrow = self.options.is_temporary || matches!(invocation.access, RemoteAccess::Local);
+        if may_borrow && !self.options.borrowed_objects.is_empty() {
             command.env(
                 "GIT_ALTERNATE_OBJECT_DIRECTORIES",
-                directory_list(&self.borrowed_objects),
+                directory_list(&self.options.borrowed_objects),
             );
         }
         // Takes precedence over any `protocol.*.allow` in the user's configuration.
@@ -256,8 +246,9 @@ impl Runner {
             if is_local { "ssh:https:file" } else { "ssh:https" },
         );
         command.envs(
-            self.url
-                .variables(&self.environment, self.is_redirected.get().is_some()),
+            self.options
+                .url
+                .variables(&self.options.environment, self.is_redirected.get().is_some()),
         );
 
         command
@@ -270,7 +261,7 @@ impl Runner {
     /// Returns the script that sets the limits. It ignores failures: the limit was lower already, or the
     /// system doesn't know it.
     fn limits_script(&self) -> String {
-        let limits = &self.limits;
+        let limits = &self.options.limits;
         let mut script = String::new();
         let mut set = |option: &str, value: Option<u64>| {
             if let Some(value) = value.filter(|value| *value > 0) {
@@ -300,7 +291,7 @@ impl Runner {
 
     /// Returns the value of a limit as text.
     fn allowed(&self, limit: Limit) -> Option<String> {
-        let limits = &self.limits;
+        let limits = &self.options.limits;
         let bytes = |value: Option<u64>| {
             value
                 .filter(|value| *value > 0)
@@ -337,13 +328,13 @@ impl Runner {
     pub(crate) fn names_ssh(&self) -> bool {
         ["GIT_SSH", "GIT_SSH_COMMAND", "SSH_ASKPASS"]
             .iter()
-            .any(|name| self.environment.get(name).is_some())
+            .any(|name| self.options.environment.get(name).is_some())
     }
 
     /// Makes ssh fail instead of prompting: git runs in the background, where a prompt on the terminal would
     /// stop it.
     pub(crate) fn set_ssh_batch_mode(&mut self) {
-        self.environment.set(
+        self.options.environment.set(
             "GIT_SSH_COMMAND",
             "ssh -o BatchMode=yes -o ConnectTimeout=60 -o ServerAliveInterval=20",
         );

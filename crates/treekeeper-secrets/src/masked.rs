@@ -6,7 +6,7 @@ use treekeeper_model::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath
 
 use super::{
     MASK, Neighbors, SecretNames, binary, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
-    is_secret_if_named, packed, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
+    is_secret_if_named, packed, secret_argument_indexes, secret_sibling_keys, secrets_in,
 };
 
 /// Masks the secrets in the data of every znode. The `extra` names are secret too, and decrypted data are masked
@@ -25,16 +25,8 @@ pub fn mask_tree(tree: &mut LiveTree, extra: &SecretNames, decrypted: &SecretPat
             tree.find(other).map(|id| &tree.content(id).data[..])
         });
         let is_secret = is_secret_data(&path, data, extra) || neighbors.make_secret(&[data], extra);
-        let entries = masked_entries(
-            decode(data).into_properties().into_entries(),
-            if is_secret {
-                MaskedValues::All
-            } else {
-                MaskedValues::Secrets
-            },
-            extra.at(&path),
-        );
-        (id, encode(&Properties::from_entries(entries)).unwrap_or_default())
+        let properties = masked_properties(data, is_secret, extra.at(&path));
+        (id, encode(&properties).unwrap_or_default())
     };
 
     let masked: Vec<_> = tree
@@ -118,13 +110,18 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
 }
 
 pub(super) fn masked(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Properties {
+    masked_properties(data, is_secret_data(path, data, extra), extra.at(path))
+}
+
+/// Returns the properties of a znode with its secrets masked, or with every value masked if it `is_secret`.
+fn masked_properties(data: &[u8], is_secret: bool, extra: &SecretNames) -> Properties {
     let entries = decode(data).into_properties().into_entries();
-    let values = if is_secret_data(path, data, extra) {
+    let values = if is_secret {
         MaskedValues::All
     } else {
         MaskedValues::Secrets
     };
-    Properties::from_entries(masked_entries(entries, values, extra.at(path)))
+    Properties::from_entries(masked_entries(entries, values, extra))
 }
 
 /// The values that are masked among the entries of a znode or of an object.
@@ -167,9 +164,8 @@ fn hidden(value: &Value) -> Value {
 
 /// Returns a value with the secrets in its texts masked.
 fn within(value: Value, extra: &SecretNames) -> Value {
-    let text = |text: &str| without_secrets(text, extra, |_| MASK.to_owned()).into_owned();
     match value {
-        Value::String(found) => match text(&found.to_str_lossy()) {
+        Value::String(found) => match extra.mask(&found.to_str_lossy()).into_owned() {
             masked if masked == found.to_str_lossy() => Value::String(found),
             masked => Value::String(Text::from(masked)),
         },

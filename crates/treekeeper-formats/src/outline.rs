@@ -5,9 +5,10 @@
 use std::ops::Range;
 
 pub use saphyr_parser::ScalarStyle;
-use saphyr_parser::{Event, Marker, Parser, StrInput};
+use saphyr_parser::{Event, Parser, StrInput};
 
 use super::SyntaxError;
+use super::yaml::OffsetMap;
 
 /// The maximum nesting depth of maps and lists; the functions on outlines recurse.
 const DEPTH_MAX: usize = 128;
@@ -123,40 +124,26 @@ type SpannedEvent<'a> = (Event<'a>, Range<usize>);
 struct Reader<'a> {
     text: &'a str,
     parser: Parser<'a, StrInput<'a>>,
-    /// The byte offset of each character, because the parser counts characters.
-    characters: Vec<usize>,
-    /// The first character of each line.
-    lines: Vec<usize>,
+    places: OffsetMap<'a>,
 }
 
 impl<'a> Reader<'a> {
     fn new(text: &'a str) -> Reader<'a> {
-        let characters: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
-        let ends_line = |at: usize| match text.as_bytes()[at..] {
-            [b'\r', b'\n', ..] => false,
-            [first, ..] => matches!(first, b'\r' | b'\n'),
-            [] => false,
-        };
-        let starts = (1..=characters.len()).filter(|next| ends_line(characters[next - 1]));
         Reader {
             text,
             parser: Parser::new_from_str(text),
-            lines: std::iter::once(0).chain(starts).collect(),
-            characters,
+            places: OffsetMap::new(text, 0),
         }
-    }
-
-    fn offset(&self, marker: &Marker) -> usize {
-        let line = self.lines.get(marker.line().saturating_sub(1));
-        let at = line.and_then(|line| self.characters.get(line + marker.col()));
-        at.copied().unwrap_or(self.text.len())
     }
 
     fn next(&mut self) -> Result<SpannedEvent<'a>, SyntaxError> {
         match self.parser.next_event() {
-            Some(Ok((event, span))) => Ok((event, self.offset(&span.start)..self.offset(&span.end))),
+            Some(Ok((event, span))) => Ok((
+                event,
+                self.places.offset(&span.start)..self.places.offset(&span.end),
+            )),
             Some(Err(error)) => {
-                let at = self.offset(error.marker()).min(self.text.trim_end().len());
+                let at = self.places.offset(error.marker()).min(self.text.trim_end().len());
                 Err(SyntaxError::new(at, error.info()))
             }
             None => Ok((Event::StreamEnd, self.text.len()..self.text.len())),

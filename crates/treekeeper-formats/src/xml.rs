@@ -51,12 +51,7 @@ pub fn xml_elements(text: &str, count_max: usize) -> Option<Vec<XmlElement>> {
 
 /// Returns the elements of a well-formed document, with offsets that count from `origin`.
 fn elements(text: &str, origin: usize, count_max: usize) -> Option<Vec<XmlElement>> {
-    let options = ParsingOptions {
-        allow_dtd: true,
-        nodes_limit: NODES_MAX,
-        entity_resolver: Some(&|_, _| Ok(Some(""))),
-    };
-    let document = Document::parse_with_options(text, options).ok()?;
+    let document = document(text).ok()?;
 
     let elements = document
         .descendants()
@@ -226,18 +221,22 @@ fn first_error(text: &str) -> Option<(Error, usize)> {
 }
 
 fn parse(text: &str) -> Option<(Error, usize)> {
-    let options = ParsingOptions {
-        allow_dtd: true,
-        nodes_limit: NODES_MAX,
-        // The program that reads the document resolves them; here they are empty.
-        entity_resolver: Some(&|_, _| Ok(Some(""))),
-    };
-    let error = Document::parse_with_options(text, options).err()?;
+    let error = document(text).err()?;
     let place = error.pos();
     let lines = text.split_inclusive('\n').take(place.row as usize - 1);
     let start: usize = lines.map(str::len).sum();
     let before = text[start..].chars().take(place.col as usize - 1);
     Some((error, start + before.map(char::len_utf8).sum::<usize>()))
+}
+
+/// Parses a document. The program that reads it resolves external entities; here they are empty.
+fn document(text: &str) -> Result<Document<'_>, Error> {
+    let options = ParsingOptions {
+        allow_dtd: true,
+        nodes_limit: NODES_MAX,
+        entity_resolver: Some(&|_, _| Ok(Some(""))),
+    };
+    Document::parse_with_options(text, options)
 }
 
 /// Checks the content of an element.

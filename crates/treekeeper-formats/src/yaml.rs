@@ -30,7 +30,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
         return Err(GraphError::syntax("the text contains a NUL byte", at..at + 1));
     }
 
-    let mut places = OffsetMap::new(text);
+    let mut places = OffsetMap::new(text, text_start(text.as_bytes()));
     // The first line begins after the byte order mark.
     let mut parser = Parser::new_from_str(&text[places.lines[0]..]);
     let mut builder = Builder::default();
@@ -193,7 +193,7 @@ fn number(text: &str) -> Option<Number> {
 }
 
 /// Converts the parser's lines and columns to byte offsets.
-struct OffsetMap<'a> {
+pub(super) struct OffsetMap<'a> {
     text: &'a str,
     /// Where each line begins.
     lines: Vec<usize>,
@@ -202,9 +202,9 @@ struct OffsetMap<'a> {
 }
 
 impl OffsetMap<'_> {
-    fn new(text: &str) -> OffsetMap<'_> {
+    /// Maps the positions of a parser that begins at the byte `start`.
+    pub(super) fn new(text: &str, start: usize) -> OffsetMap<'_> {
         let bytes = text.as_bytes();
-        let start = text_start(bytes);
         let ends =
             memchr::memchr2_iter(b'\n', b'\r', bytes).filter(|end| !bytes[*end..].starts_with(b"\r\n"));
         OffsetMap {
@@ -214,7 +214,7 @@ impl OffsetMap<'_> {
         }
     }
 
-    fn offset(&mut self, marker: &Marker) -> usize {
+    pub(super) fn offset(&mut self, marker: &Marker) -> usize {
         let line = marker.line().saturating_sub(1);
         let column = marker.col();
         let (start, skipped) = match self.last {

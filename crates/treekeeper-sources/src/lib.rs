@@ -49,7 +49,7 @@ pub use mounts::refusal::inside_submodule;
 pub use mounts::strays::{is_directory_file, is_stray};
 pub use mounts::{
     DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountSources, MountedFile, expand,
-    export_files, is_readme, mount, mount_within, precedence_warnings, refused, select, unmounted_files,
+    export_files, is_readme, mount_within, precedence_warnings, refused, select, unmounted_files,
     unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};

@@ -26,16 +26,8 @@ type Layer = (DeclaredMount, Vec<MountedFile>);
 ///
 /// With several directories of tree files, a mount of a later directory is a layer over an earlier directory's mount at
 /// the same znode, merged by file or by key.
-pub fn mount(
-    desired: DesiredTree,
-    mounts: Vec<Layer>,
-    limits: &LayerLimits,
-) -> Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>> {
-    let budget = Budget::resumed(limits.expanded_bytes, desired.expanded_bytes);
-    mount_within(desired, mounts, limits, &budget)
-}
-
-/// Like [`mount`], with a budget that has already paid for reading the files.
+///
+/// The budget has already paid for reading the files.
 pub fn mount_within(
     desired: DesiredTree,
     mut mounts: Vec<Layer>,

@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 pub use directory::{ExpandedMounts, expand};
 pub use export::{ExportedFiles, export_files};
+pub use graft::mount_within;
 pub(super) use graft::plan_warnings;
-pub use graft::{mount, mount_within};
 pub use precedence::precedence_warnings;
 pub use sources::MountSources;
 pub use unmounted::{is_readme, unmounted_files, unmounted_warning};

@@ -55,7 +55,9 @@ fn mounted(text: &str, mounts: &[&str], files: &[&str]) -> Result<DesiredTree, V
         }
     }
     if wrong.is_empty() {
-        mount(desired.unwrap(), made, &LayerLimits::default()).map(|(desired, _)| desired)
+        let limits = LayerLimits::default();
+        let budget = Budget::new(limits.expanded_bytes);
+        mount_within(desired.unwrap(), made, &limits, &budget).map(|(desired, _)| desired)
     } else {
         Err(wrong)
     }
@@ -253,7 +255,9 @@ fn mounted_back(live: &LiveTree) -> Vec<(String, Vec<u8>)> {
 }
 
 fn mount_all(empty: DesiredTree, declared: DeclaredMount, files: Vec<MountedFile>) -> DesiredTree {
-    mount(empty, vec![(declared, files)], &LayerLimits::default())
+    let limits = LayerLimits::default();
+    let budget = Budget::new(limits.expanded_bytes);
+    mount_within(empty, vec![(declared, files)], &limits, &budget)
         .unwrap()
         .0
 }

@@ -3,6 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_model::SourceFile;
 use treekeeper_secrets::SecretNames;
+use treekeeper_treefile::budget::Budget;
 
 use super::*;
 use crate::{DeclaredMount, MountedFile, Rules};
@@ -59,9 +60,9 @@ fn judge_with(
         data: data.into(),
     };
     let empty = crate::evaluate(Vec::new(), &rules).unwrap();
-    let desired = crate::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits)
-        .unwrap()
-        .0;
+    let budget = Budget::new(rules.layer_limits.expanded_bytes);
+    let layers = vec![(mounts[0].clone(), vec![file])];
+    let (desired, _) = crate::mount_within(empty, layers, &rules.layer_limits, &budget).unwrap();
     let sources = Sources {
         tree_files: Vec::new(),
         mounts: &mounts,

@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid};
 use treekeeper_plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_sources::{self as layer, DeclaredMount, LayerLimits, MountedFile, Rules, export_files};
+use treekeeper_treefile::budget::Budget;
 
 /// Data by the path of their znode, from the mount on.
 type Bytes = BTreeMap<String, Vec<u8>>;
@@ -66,7 +67,9 @@ fn desired(layers: &[&Bytes]) -> DesiredTree {
         (declared.below(&format!("layer{place}")), files)
     });
     let (empty, _) = layer::read(&[], &Rules::default());
-    layer::mount(empty.unwrap(), mounts.collect(), &LayerLimits::default())
+    let limits = LayerLimits::default();
+    let budget = Budget::new(limits.expanded_bytes);
+    layer::mount_within(empty.unwrap(), mounts.collect(), &limits, &budget)
         .unwrap()
         .0
 }

@@ -54,7 +54,7 @@ pub use values::codec::verbatim::{
 pub use values::codec::{
     EncodeError, decode, decode_verbatim, encode, encode_entries, json_value, json_value_verbatim, write_json,
 };
-pub use values::data::{NodeData, Properties};
+pub use values::data::{NodeData, Properties, paired_by_key};
 pub use values::json_layout;
 pub use values::key_merge::{KeyConflicts, KeyMerge};
 pub use values::python;

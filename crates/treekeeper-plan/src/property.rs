@@ -3,9 +3,7 @@
 //! Values are compared with their digits and the order of their keys.
 //! Formatting and masking are up to the callers.
 
-use std::cmp::Ordering;
-
-use treekeeper_model::{Properties, Text, Value, decode_verbatim};
+use treekeeper_model::{Properties, Text, Value, decode_verbatim, paired_by_key};
 use treekeeper_secrets::can_mark_siblings;
 
 /// A property that differs.
@@ -77,27 +75,16 @@ fn changes(old: Properties, new: Properties) -> PropertyChanges {
     };
 
     // Both sides are sorted by key, so one pass merges them.
-    let mut old = old.into_entries().into_iter().peekable();
-    let mut new = new.into_entries().into_iter().peekable();
-    loop {
-        let order = match (old.peek(), new.peek()) {
-            (None, None) => return found,
-            (Some(_), None) => Ordering::Less,
-            (None, Some(_)) => Ordering::Greater,
-            (Some(old), Some(new)) => old.0.cmp(&new.0),
-        };
-        let before = if order.is_le() { old.next() } else { None };
-        let after = if order.is_ge() { new.next() } else { None };
+    for (key, before, after) in paired_by_key(old.into_entries(), new.into_entries()) {
         match (before, after) {
-            (Some((_, before)), Some((_, after))) if before == after => found.unchanged += 1,
-            (Some((key, before)), Some((_, after))) => {
-                found.changes.push(PropertyChange::Change(key, before, after));
-            }
-            (Some((key, value)), None) => found.changes.push(PropertyChange::Remove(key, value)),
-            (None, Some((key, value))) => found.changes.push(PropertyChange::Add(key, value)),
+            (Some(before), Some(after)) if before == after => found.unchanged += 1,
+            (Some(before), Some(after)) => found.changes.push(PropertyChange::Change(key, before, after)),
+            (Some(value), None) => found.changes.push(PropertyChange::Remove(key, value)),
+            (None, Some(value)) => found.changes.push(PropertyChange::Add(key, value)),
             (None, None) => {}
         }
     }
+    found
 }
 
 /// Returns how many properties of `old` are missing in `new`.

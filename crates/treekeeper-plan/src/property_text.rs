@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
-use treekeeper_model::{Text, Value, counted, json_value_verbatim};
+use treekeeper_model::{Text, Value, counted, json_value_verbatim, paired_by_key};
 use treekeeper_secrets::{MASK, is_redacted};
 
 use self::lists::{ItemChange, item_changes};
@@ -257,32 +257,15 @@ impl PropertyView<'_> {
         }
 
         // Once both sides are sorted by key, one pass merges them.
-        let mut old = by_key(old).into_iter().peekable();
-        let mut new = by_key(new).into_iter().peekable();
-        loop {
-            let order = match (old.peek(), new.peek()) {
-                (None, None) => return,
-                (Some(_), None) => std::cmp::Ordering::Less,
-                (None, Some(_)) => std::cmp::Ordering::Greater,
-                (Some((old, _)), Some((new, _))) => old.cmp(new),
-            };
-            let before = if order.is_le() { old.next() } else { None };
-            let after = if order.is_ge() { new.next() } else { None };
+        for (key, before, after) in paired_by_key(by_key(old), by_key(new)) {
+            if before == after {
+                continue;
+            }
+            let label = below(label, key);
             match (before, after) {
-                (Some((_, before)), Some((_, after))) if before == after => {}
-                (Some((key, before)), Some((_, after))) => {
-                    view.compare(&below(label, key), key, before, after, lines);
-                }
-                (Some((key, value)), None) => {
-                    lines.push(PropertyLine::Removed(view.labelled(
-                        &below(label, key),
-                        key,
-                        value,
-                    )));
-                }
-                (None, Some((key, value))) => {
-                    lines.push(PropertyLine::Added(view.labelled(&below(label, key), key, value)));
-                }
+                (Some(before), Some(after)) => view.compare(&label, key, before, after, lines),
+                (Some(value), None) => lines.push(PropertyLine::Removed(view.labelled(&label, key, value))),
+                (None, Some(value)) => lines.push(PropertyLine::Added(view.labelled(&label, key, value))),
                 (None, None) => {}
             }
         }
@@ -499,9 +482,9 @@ fn common_keys<'a>(
         .filter(move |key| other.contains(key))
 }
 
-fn by_key(entries: &[(Text, Value)]) -> Vec<&(Text, Value)> {
-    let mut sorted = Vec::from_iter(entries);
-    sorted.sort_by_key(|(key, _)| key);
+fn by_key(entries: &[(Text, Value)]) -> Vec<(&Text, &Value)> {
+    let mut sorted = Vec::from_iter(entries.iter().map(|(key, value)| (key, value)));
+    sorted.sort_by_key(|(key, _)| *key);
     sorted
 }
 

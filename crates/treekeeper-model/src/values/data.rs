@@ -2,6 +2,8 @@
 //!
 //! `codec` converts between these types and bytes.
 
+use std::cmp::Ordering;
+
 use crate::{Text, Value};
 
 /// A node's properties, sorted by key (code points), keys unique.
@@ -99,4 +101,23 @@ impl NodeData {
             NodeData::Raw(bytes) => Properties(vec![(Text::from("string_value"), Value::Bytes(bytes))]),
         }
     }
+}
+
+/// Returns each key of two sequences that are sorted by key, with its value in the old and in the new one.
+pub fn paired_by_key<K: Ord, V>(
+    old: impl IntoIterator<Item = (K, V)>,
+    new: impl IntoIterator<Item = (K, V)>,
+) -> impl Iterator<Item = (K, Option<V>, Option<V>)> {
+    let mut old = old.into_iter().peekable();
+    let mut new = new.into_iter().peekable();
+    std::iter::from_fn(move || {
+        let order = match (old.peek(), new.peek()) {
+            (Some(old), Some(new)) => old.0.cmp(&new.0),
+            (Some(_), None) => Ordering::Less,
+            (None, _) => Ordering::Greater,
+        };
+        let (old_key, before) = old.next_if(|_| order.is_le()).unzip();
+        let (new_key, after) = new.next_if(|_| order.is_ge()).unzip();
+        Some((old_key.or(new_key)?, before, after))
+    })
 }

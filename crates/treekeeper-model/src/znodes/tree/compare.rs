@@ -1,9 +1,9 @@
 //! Comparisons and digests of trees, at a cost proportional to the changes.
 
-use std::cmp::Ordering;
 use std::sync::{Arc, atomic};
 
 use super::{Branch, Children, NodeId, ROOT, Tree};
+use crate::paired_by_key;
 
 /// Identifies everything below a node as it was: any change there gives the node another stamp.
 #[derive(Clone, Debug)]
@@ -40,22 +40,10 @@ impl<T> Tree<T> {
     pub fn pairs<'a>(&'a self, older: &'a Tree<T>, pair: Pair) -> impl Iterator<Item = (&'a str, Pair)> {
         let named = |tree: &'a Tree<T>, id: Option<NodeId>| {
             let children = id.map_or_else(Children::default, |id| tree.children(id));
-            children.map(move |child| (tree.name(child), child)).peekable()
+            children.map(move |child| (tree.name(child), child))
         };
-        let mut olds = named(older, pair.old);
-        let mut news = named(self, pair.new);
-        std::iter::from_fn(move || {
-            let order = match (olds.peek(), news.peek()) {
-                (Some(old), Some(new)) => old.0.cmp(new.0),
-                (Some(_), None) => Ordering::Less,
-                (None, _) => Ordering::Greater,
-            };
-            let old = olds.next_if(|_| order.is_le());
-            let new = news.next_if(|_| order.is_ge());
-            let (name, _) = old.or(new)?;
-            let [old, new] = [old, new].map(|child| child.map(|(_, id)| id));
-            Some((name, Pair { old, new }))
-        })
+        let children = paired_by_key(named(older, pair.old), named(self, pair.new));
+        children.map(|(name, old, new)| (name, Pair { old, new }))
     }
 
     /// Returns the nodes that `older` lacks, that have other content there, or that are leaves in only one of the two

@@ -93,12 +93,12 @@ pub(super) fn is_permanent(detail: &str) -> bool {
         || is_object_error(detail)
         || is_about_credential(detail)
         || is_about_certificate(detail)
-        || LASTING.iter().any(|words| detail.contains(words))
+        || has_any(detail, LASTING)
 }
 
 /// Returns whether the error is known to pass by itself. An unknown one is retried, but nobody is told to wait for it.
 pub(super) fn is_outage(detail: &str) -> bool {
-    !is_permanent(detail) && (was_cut_off(detail) || OUTAGES.iter().any(|words| detail.contains(words)))
+    !is_permanent(detail) && (was_cut_off(detail) || has_any(detail, OUTAGES))
 }
 
 /// Each TLS library of curl has its own sentences. Only the whole word counts, since a URL may contain it too.
@@ -113,27 +113,17 @@ fn is_about_certificate(detail: &str) -> bool {
 
 /// Returns whether the host has refused the credential, or git has none.
 pub(super) fn is_about_credential(detail: &str) -> bool {
-    lacks_credential(detail) || is_refused_credential(detail)
-}
-
-fn lacks_credential(detail: &str) -> bool {
-    NO_CREDENTIAL.iter().any(|words| detail.contains(words))
-}
-
-fn is_refused_credential(detail: &str) -> bool {
-    CREDENTIALS.iter().any(|words| detail.contains(words))
+    has_any(detail, NO_CREDENTIAL) || has_any(detail, CREDENTIALS)
 }
 
 /// Returns whether the error is about a bad object, which may be on a branch that treekeeper does not need.
 pub(super) fn is_object_error(detail: &str) -> bool {
-    OBJECTS.iter().any(|words| detail.contains(words))
+    has_any(detail, OBJECTS)
 }
 
 /// Returns whether the remote disconnected during a transfer, so that its idle time begins now.
 pub(super) fn was_cut_off(detail: &str) -> bool {
-    ["early EOF", "unexpected disconnect", "transfer closed"]
-        .iter()
-        .any(|words| detail.contains(words))
+    has_any(detail, &["early EOF", "unexpected disconnect", "transfer closed"])
 }
 
 /// Returns whether git could not write, for lack of space on this machine.
@@ -144,7 +134,11 @@ pub(super) fn is_disk_full(detail: &str) -> bool {
 /// Returns whether git on this machine, and not the remote, has printed one of these messages.
 fn is_local(detail: &str, messages: &[&str]) -> bool {
     let mut lines = detail.split("; ").filter(|line| !line.starts_with("remote:"));
-    lines.any(|line| messages.iter().any(|words| line.contains(words)))
+    lines.any(|line| has_any(line, messages))
+}
+
+fn has_any(detail: &str, messages: &[&str]) -> bool {
+    messages.iter().any(|words| detail.contains(words))
 }
 
 /// Returns the most likely fix; if that is unclear, the command that shows the failure.
@@ -159,12 +153,12 @@ pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
             "check the server's certificate with `git ls-remote {url}`; for a private CA, set http.sslCAInfo \
              in this user's git configuration"
         )
-    } else if lacks_credential(detail) {
+    } else if has_any(detail, NO_CREDENTIAL) {
         format!(
             "store a token for this user with a git credential helper, then test access with `git ls-remote \
              {url}` outside any clone: a login in a clone's configuration, as from a CI checkout, is not used"
         )
-    } else if is_refused_credential(detail) {
+    } else if has_any(detail, CREDENTIALS) {
         format!("renew this user's git credential or add one, then test access with `git ls-remote {url}`")
     } else if mentions("dubious ownership") {
         // Git names the directory that it means, quoted for a shell: `.git` where there is a work tree.

@@ -11,6 +11,7 @@ use treekeeper_model::Revision;
 use super::error::GitError;
 use super::mirror::Mirror;
 use super::process::Input;
+use super::text::utf8_lines;
 
 /// The arguments that print one commit in the format that follows, regardless of git's configuration.
 pub(super) const LOG_ONE: [&str; 7] = [
@@ -312,8 +313,7 @@ impl Mirror {
             ["rev-list", "--max-parents=0", revision.as_str(), "--"],
             Input::Empty,
         )?;
-        let roots = output.split(|byte| *byte == b'\n').flat_map(std::str::from_utf8);
-        let root = roots.filter_map(Revision::parse).min();
+        let root = utf8_lines(&output).filter_map(Revision::parse).min();
         root.ok_or_else(|| self.damaged(format!("commit {revision} has no root")))
     }
 

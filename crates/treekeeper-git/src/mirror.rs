@@ -15,7 +15,7 @@ use super::options::GitOptions;
 use super::place::{Lock, LockMode, MirrorLocation};
 use super::process::{Finished, Input, Invocation, RemoteAccess, Runner};
 use super::refs::{self, Head, Refs, Remote, Target};
-use super::text::escape;
+use super::text::{escape, utf8_lines};
 
 /// How much git may print in answer to a request for a list, in bytes.
 pub(super) const LIST_BYTES_MAX: u64 = 256 << 20;
@@ -264,10 +264,7 @@ impl Mirror {
     pub(super) fn commits(&self, names: &[&str]) -> Result<Vec<Option<Revision>>, GitError> {
         let input: String = names.iter().map(|name| format!("{name}^{{commit}}\n")).collect();
         let output = self.git(["cat-file", "--batch-check"], Input::Bytes(input.into_bytes()))?;
-        let lines: Vec<&str> = output
-            .split(|byte| *byte == b'\n')
-            .flat_map(std::str::from_utf8)
-            .collect();
+        let lines: Vec<&str> = utf8_lines(&output).collect();
         let answer = |(index, name): (usize, &&str)| {
             let line = lines.get(index).copied().unwrap_or_default();
             let mut words = line.split(' ');

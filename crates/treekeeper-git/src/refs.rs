@@ -8,7 +8,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::error::{GitError, HeadKind};
-use super::text::{escape, escape_bytes};
+use super::text::{escape, escape_bytes, utf8_lines};
 
 const BRANCHES: &str = "refs/heads/";
 const TAGS: &str = "refs/tags/";
@@ -72,10 +72,7 @@ impl Refs {
 
     /// Parses lines of an id and a name, skipping names that are not UTF-8.
     pub(crate) fn parse(output: &[u8]) -> Refs {
-        let lines = output
-            .split(|byte| *byte == b'\n')
-            .filter_map(|line| std::str::from_utf8(line).ok());
-        let pairs = lines.filter_map(|line| line.split_once(' '));
+        let pairs = utf8_lines(output).filter_map(|line| line.split_once(' '));
         Refs(pairs.map(|(id, name)| (name.to_owned(), id.to_owned())).collect())
     }
 
@@ -152,10 +149,7 @@ impl Remote {
     pub(crate) fn parse(output: &[u8]) -> Remote {
         let mut named = None;
         let mut ids = BTreeMap::new();
-        let lines = output
-            .split(|byte| *byte == b'\n')
-            .filter_map(|line| std::str::from_utf8(line).ok());
-        for (value, name) in lines.filter_map(|line| line.split_once('\t')) {
+        for (value, name) in utf8_lines(output).filter_map(|line| line.split_once('\t')) {
             match value.strip_prefix("ref: ") {
                 Some(target) if name == "HEAD" => named = Some(target),
                 Some(_) => {}

@@ -49,6 +49,11 @@ pub(crate) fn escape_bytes(bytes: &[u8]) -> String {
     escaped
 }
 
+/// Returns those lines of git's output that are UTF-8.
+pub(crate) fn utf8_lines(output: &[u8]) -> impl Iterator<Item = &str> {
+    output.split(|byte| *byte == b'\n').flat_map(std::str::from_utf8)
+}
+
 /// Returns the last informative lines of git's standard error, escaped, masked and joined by `; `.
 pub(crate) fn useful_lines(stderr: &[u8]) -> String {
     let mut lines: Vec<String> = stderr

@@ -33,14 +33,7 @@ pub fn mount_existing(
     let mut warnings = Vec::new();
     for root in roots.iter_mut().filter(|root| root.system == System::Solr) {
         let configsets = configsets(root);
-        let secrets = root.secrets.iter().map(|secret| secret.path.as_str());
-        let ignored: Vec<Glob> = root
-            .ignored
-            .iter()
-            .map(|skipped| skipped.path.as_str())
-            .chain(secrets)
-            .flat_map(Glob::parse)
-            .collect();
+        let ignored: Vec<Glob> = root.left_out().flat_map(Glob::parse).collect();
 
         for (name, live) in &configsets {
             let path = root.path.join(name);

@@ -285,14 +285,16 @@ impl AdoptedSubtree {
         }
     }
 
+    /// Returns the globs of the secrets and of the ignored znodes.
+    pub(super) fn left_out(&self) -> impl Iterator<Item = &str> {
+        let secrets = self.secrets.iter().map(|it| it.path.as_str());
+        secrets.chain(self.ignored.iter().map(|it| it.path.as_str()))
+    }
+
     /// Ignores each list with a member that is left out, since that member would not move with its item.
     fn ignore_partial_lists(&mut self) {
-        let left_out = self
-            .secrets
-            .iter()
-            .map(|it| it.path.as_str())
-            .chain(self.ignored.iter().map(|it| it.path.as_str()));
-        let lists: BTreeSet<String> = left_out
+        let lists: BTreeSet<String> = self
+            .left_out()
             .filter_map(spring::list_of)
             .map(spring::items_of)
             .collect();
@@ -334,8 +336,7 @@ impl AdoptedSubtree {
     /// Removes the ignored znodes from the tree. A glob cannot escape a star, so a name with a star also covers its
     /// siblings.
     fn detach_ignored(&self, tree: &mut LiveTree, top: NodeId) {
-        let secrets = self.secrets.iter().map(|it| it.path.as_str());
-        for glob in secrets.chain(self.ignored.iter().map(|it| it.path.as_str())) {
+        for glob in self.left_out() {
             let found = Glob::parse(glob).map(|glob| glob.find(tree)).unwrap_or_default();
             found
                 .into_iter()

@@ -1,6 +1,6 @@
 //! Capture of znodes in tree files, property by property.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::{
@@ -257,12 +257,9 @@ impl Editor<'_> {
 
 /// Returns the keys that drift has changed and the working copy hasn't, and the data with both kinds of changes.
 fn merged([ours, deployed, live]: [Properties; 3]) -> Result<(BTreeSet<Text>, SharedBytes), Reason> {
-    let map = |properties: Properties| -> std::collections::BTreeMap<Text, Value> {
-        properties.into_entries().into_iter().collect()
-    };
-    let mut ours = map(ours);
-    let deployed = map(deployed);
-    let live = map(live);
+    let mut ours = BTreeMap::from_iter(ours.into_entries());
+    let deployed = BTreeMap::from_iter(deployed.into_entries());
+    let live = BTreeMap::from_iter(live.into_entries());
     let mut keys = BTreeSet::new();
     for key in deployed.keys().chain(live.keys()) {
         if live.get(key) == deployed.get(key) || live.get(key) == ours.get(key) {

@@ -31,7 +31,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::own_znodes::write;
 use super::performed::Audit;
-use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
+use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run, on_new_session, unless};
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
 
@@ -347,24 +347,14 @@ impl ClusterService {
         run: &mut Run<'_>,
         work: impl AsyncFnOnce(&mut Run<'_>) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let mut own = if overrides.adopt {
-            Some(self.open_to_adopt(run).await?)
-        } else {
-            None
-        };
-
-        let connection = own.as_mut().unwrap_or(&mut *run.connection);
-        let done = work(&mut Run {
-            connection,
-            updates: run.updates,
-            cancel: run.cancel,
-        })
-        .await;
-
-        if let Some(own) = own {
-            own.close().await;
+        if !overrides.adopt {
+            return Box::pin(work(run)).await;
         }
-        done
+
+        // The session uses the configured hosts' znode, even if the cluster has recorded another one.
+        let mut options = self.connection_options();
+        options.session.insists_on_hosts = true;
+        on_new_session(options, run.updates, run.cancel, work).await?
     }
 
     /// Runs a sync that an operator requested, after dropping the owed reloads if the request says so.
@@ -453,11 +443,7 @@ impl ClusterService {
     ) -> Result<ActionResult, Problem> {
         self.syncer()?;
         let session = run.connection.session();
-        let saved = run
-            .cancel
-            .run_until_cancelled(self.read_restore(session, *number, paths))
-            .await;
-        let saved = saved.ok_or_else(Failure::interrupted_before_writing)??;
+        let saved = unless(run.cancel, self.read_restore(session, *number, paths)).await?;
 
         let (receipt, paused) = controller::restore::run(self, saved, run).await?;
         let mut performed = self.of_receipt(receipt, Command::Edit);

@@ -21,7 +21,7 @@ use treekeeper_sync::operation::Receipt;
 
 use super::answer::{Answer, StatusAnswer};
 use super::query::Query;
-use super::{ClusterService, Run};
+use super::{ClusterService, Run, on_new_session};
 use crate::deploy::plan_file;
 use crate::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
 
@@ -70,27 +70,15 @@ impl ClusterService {
         updates: &Updates,
         cancel: &CancellationToken,
     ) -> Result<Receipt, Problem> {
-        let mut connection = match engine::open(self.syncer()?.connection_options(), updates, cancel).await {
-            Ok(connection) => connection,
-            Err(failure) => return Ok(engine::failed(failure)),
+        let options = self.syncer()?.connection_options();
+        let edit = async |run: &mut Run<'_>| {
+            if job.operation.is_comparison() {
+                job = self.honoring(job, &records::read(run.connection.session()).await?);
+            }
+            Ok(self.operate(job, run).await)
         };
-
-        if job.operation.is_comparison() {
-            job = self.honoring(job, &records::read(connection.session()).await?);
-        }
-
-        let receipt = self
-            .operate(
-                job,
-                &mut Run {
-                    connection: &mut connection,
-                    updates,
-                    cancel,
-                },
-            )
-            .await;
-        connection.close().await;
-        Ok(receipt)
+        let edited = on_new_session(options, updates, cancel, edit).await;
+        edited.unwrap_or_else(|failure| Ok(engine::failed(failure)))
     }
 
     /// Waits until the hosts have a commit and its health period is over, running the due checks even beside a daemon.

@@ -27,7 +27,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
 use super::query::{Preview, Purpose, Query, SyncPreview};
-use super::{ClusterService, FleetFacts, FleetGates, NeededStages, Run, blocking};
+use super::{ClusterService, FleetFacts, FleetGates, NeededStages, Run, blocking, on_new_session};
 use crate::inspect::trees::TreeReader;
 use crate::operate::hosts::host_rules;
 use crate::promotion::grant::{check_stages, commit_named};
@@ -341,22 +341,10 @@ pub async fn progress(
 /// Observes one cluster on a session of its own.
 async fn status(service: &ClusterService, cancel: &CancellationToken) -> Result<StatusAnswer, Problem> {
     let (updates, _) = engine::updates();
-    let mut connection = engine::open(service.connection_options(), &updates, cancel).await?;
     // The tip is unknown if the fleet's fetch has failed.
     let timeout = service.newest.is_none().then_some(WITHOUT_GIT_MAX);
-    let answer = service
-        .observe(
-            Fetch::IfOutdated,
-            timeout,
-            &mut Run {
-                connection: &mut connection,
-                updates: &updates,
-                cancel,
-            },
-        )
-        .await;
-    connection.close().await;
-    answer
+    let observe = async |run: &mut Run<'_>| service.observe(Fetch::IfOutdated, timeout, run).await;
+    on_new_session(service.connection_options(), &updates, cancel, observe).await?
 }
 
 /// Returns the warning about the files of an approval or a promotion that the previous stage never received.

@@ -26,7 +26,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::Trigger;
-use treekeeper_engine::{self as engine, Connection, ConnectionOptions};
+use treekeeper_engine::{self as engine, ConnectionOptions, Updates};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{Failure, Problem, Revision};
 use treekeeper_promotion::{Facts, Member, StageRecord};
@@ -262,13 +262,27 @@ impl ClusterService {
     fn health(&self) -> Result<Option<&HealthCheck>, Problem> {
         self.health.as_ref().map(Option::as_ref).map_err(Problem::clone)
     }
+}
 
-    /// Opens a session that uses the configured hosts' znode, even if the cluster has recorded another one.
-    async fn open_to_adopt(&self, run: &Run<'_>) -> Result<Connection, Problem> {
-        let mut access = self.connection_options();
-        access.session.insists_on_hosts = true;
-        Ok(engine::open(access, run.updates, run.cancel).await?)
-    }
+/// Runs `work` on a new session, and closes it.
+///
+/// # Errors
+/// Fails if the session cannot be opened.
+async fn on_new_session<T>(
+    options: ConnectionOptions,
+    updates: &Updates,
+    cancel: &CancellationToken,
+    work: impl AsyncFnOnce(&mut Run<'_>) -> T,
+) -> Result<T, Failure> {
+    let mut connection = engine::open(options, updates, cancel).await?;
+    let mut run = Run {
+        connection: &mut connection,
+        updates,
+        cancel,
+    };
+    let done = Box::pin(work(&mut run)).await;
+    connection.close().await;
+    Ok(done)
 }
 
 /// Awaits a read, unless it is cancelled.

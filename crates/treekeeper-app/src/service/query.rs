@@ -23,7 +23,7 @@ use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
-use super::{ClusterService, Run, blocking, unless};
+use super::{ClusterService, Run, blocking, on_new_session, unless};
 use crate::deploy::{restore, sync};
 use crate::inspect::blame::{BlameInput, blame};
 use crate::inspect::browse;
@@ -239,22 +239,9 @@ impl ClusterService {
         // A plan of the branch's tip begins its fetch now, while the session connects.
         let service =
             self.fetching(matches!(query, Query::Plan(Preview::Sync(sync)) if sync.revision.is_none()));
-        let mut connection = match engine::open(access, updates, cancel).await {
-            Ok(connection) => connection,
-            Err(failure) => return self.unreachable(query, failure),
-        };
-
-        let answer = Box::pin(service.query(
-            query,
-            &mut Run {
-                connection: &mut connection,
-                updates,
-                cancel,
-            },
-        ))
-        .await;
-        connection.close().await;
-        answer
+        let answer = async |run: &mut Run<'_>| service.query(query, run).await;
+        let answered = on_new_session(access, updates, cancel, answer).await;
+        answered.unwrap_or_else(|failure| self.unreachable(query, failure))
     }
 
     /// Answers a query for which no session could be opened.

@@ -5,16 +5,9 @@ use treekeeper_model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Ownership, Problem, ZnodePath, phrase, printable};
 use treekeeper_session::{self as zk, BackupFault, Session};
-use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
+use treekeeper_sync::operation::{Edit, EditOptions, Mode, Operation, Restore};
 
 use super::syncer::Syncer;
-
-/// Whether a restore writes the znodes or only plans that.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RestoreMode {
-    Apply,
-    DryRun,
-}
 
 /// Reads the znodes of a backup that are at or below `paths`; without paths, all of them.
 ///
@@ -82,9 +75,9 @@ pub(crate) async fn originals(
 }
 
 /// Returns the job that restores the znodes, or only plans that.
-pub(crate) fn restore(syncer: &Syncer, restore: Restore, mode: RestoreMode) -> Job {
+pub(crate) fn restore(syncer: &Syncer, restore: Restore, mode: Mode) -> Job {
     let edit = EditOptions {
-        dry_run: mode == RestoreMode::DryRun,
+        dry_run: mode != Mode::Apply,
         policy: syncer.policy.of_edit(None),
         base: ZnodePath::root(),
         edit: Edit::Restore(restore.into()),

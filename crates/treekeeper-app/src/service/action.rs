@@ -29,6 +29,7 @@ use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
+use super::hints::requested;
 use super::own_znodes::write;
 use super::performed::Audit;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run, on_new_session, unless};
@@ -139,7 +140,7 @@ impl ClusterService {
     /// Applies a saved plan on a session of its own, and records that if it has overrides or a reason.
     ///
     /// # Errors
-    /// Fails if the plan is for other servers or other options. See also [`ClusterService::sync`].
+    /// Fails if the plan is for other servers or other options. See also [`controller::deploy::sync`].
     pub async fn apply(
         &self,
         saved: Arc<SavedPlan>,
@@ -161,22 +162,9 @@ impl ClusterService {
         );
 
         let apply = async |run: &mut Run<'_>| {
-            let apply = async |run: &mut Run<'_>| Box::pin(self.apply_saved(&saved, request, run)).await;
-            // `adopting` switches to another session for `--adopt`, and `complete` adds the details that the
-            // operator's messages need.
-            let mut receipt = self.adopting(overrides, run, apply).await?;
-            self.complete(
-                &mut receipt,
-                Command::Apply,
-                SyncBody {
-                    commit: None,
-                    revision: Some(saved.revision.to_string()),
-                    overrides: overrides.clone(),
-                },
-                run,
-            )
-            .await;
-            Ok(self.of_receipt(receipt, Command::Apply))
+            let receipt = Box::pin(self.apply_saved(&saved, request, run)).await?;
+            let requested = requested(Some(saved.revision.to_string()), overrides);
+            Ok(self.complete(receipt, Command::Apply, requested, run).await)
         };
 
         self.recording(
@@ -385,55 +373,32 @@ impl ClusterService {
             dropped = Some(Line::Text(text));
         }
 
-        let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
-        // `adopting` switches to another session for `--adopt`, and `complete` adds the details that the
-        // operator's messages need.
-        let mut receipt = self.adopting(overrides, run, sync).await?;
-        self.complete(
-            &mut receipt,
-            Command::Sync,
-            SyncBody {
-                commit: None,
-                revision: revision.clone(),
-                overrides: overrides.clone(),
-            },
-            run,
-        )
-        .await;
-
-        let mut performed = self.of_receipt(receipt, Command::Sync);
+        let receipt = self.sync(&request, &self.operator, run).await?;
+        let requested = requested(revision.clone(), overrides);
+        let mut performed = self.complete(receipt, Command::Sync, requested, run).await;
         performed.conclusion.lines.splice(..0, dropped);
         Ok(performed)
     }
 
     async fn roll_back(&self, body: &RollbackBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
-        let mut receipt = rollback::run(self, body, &self.operator, run).await?;
-        self.complete(
-            &mut receipt,
-            Command::Rollback,
-            SyncBody {
-                commit: None,
-                revision: Some(body.target.clone()),
-                overrides: body.overrides(),
-            },
-            run,
-        )
-        .await;
-        Ok(self.of_receipt(receipt, Command::Rollback))
+        let receipt = rollback::run(self, body, &self.operator, run).await?;
+        let requested = requested(Some(body.target.clone()), &body.overrides());
+        Ok(self.complete(receipt, Command::Rollback, requested, run).await)
     }
 
-    /// Adds the details to a receipt that only an operator's messages need.
+    /// Returns the result of a sync, with the details that only an operator's messages need.
     async fn complete(
         &self,
-        receipt: &mut Receipt,
+        mut receipt: Receipt,
         command: Command,
         requested: SyncBody,
         run: &mut Run<'_>,
-    ) {
+    ) -> ActionResult {
         if matches!(receipt.outcome, Outcome::Applied) {
-            self.add_subject(receipt).await;
+            self.add_subject(&mut receipt).await;
         }
-        self.add_next_steps(receipt, command, requested, run).await;
+        self.add_next_steps(&mut receipt, command, requested, run).await;
+        self.of_receipt(receipt, command)
     }
 
     async fn restore(

@@ -371,7 +371,7 @@ impl ClusterService {
                 automatic,
                 Mode::Apply,
             ),
-            Task::Restore(saved) => restore::restore(syncer, saved, restore::RestoreMode::Apply),
+            Task::Restore(saved) => restore::restore(syncer, saved, Mode::Apply),
         })
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_controller::admission::SyncRequest;
+use treekeeper_controller::admission::{SyncRequest, Trigger};
 use treekeeper_controller::operate::{self, Backlog};
 use treekeeper_controller::store::records;
 use treekeeper_controller::{Service, deploy};
@@ -26,12 +26,15 @@ use crate::deploy::plan_file;
 use crate::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
 
 impl ClusterService {
-    /// Runs an operator's sync or rollback.
-    ///
-    /// # Errors
-    /// See [`deploy::sync`].
-    pub async fn sync(&self, request: &SyncRequest, run: &mut Run<'_>) -> Result<Receipt, Problem> {
-        deploy::sync(self, request, &self.operator, run).await
+    /// Runs or plans an operator's sync; with `--adopt`, on another session.
+    pub(super) async fn sync(
+        &self,
+        request: &SyncRequest,
+        trigger: &Trigger,
+        run: &mut Run<'_>,
+    ) -> Result<Receipt, Problem> {
+        let sync = async |run: &mut Run<'_>| deploy::sync(self, request, trigger, run).await;
+        self.adopting(&request.overrides, run, sync).await
     }
 
     /// Runs a job, and then the pending steps after the write.
@@ -204,7 +207,7 @@ impl ClusterService {
             repository: Ok(self.repository()?.clone().at(&saved.options.path)),
             ..self.clone()
         };
-        service.sync(&request, run).await
+        service.sync(&request, &self.operator, run).await
     }
 
     /// Resolves a commit, tag or branch, or else the newest commit. Waits at most 10 s for the remote.

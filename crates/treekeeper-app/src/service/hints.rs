@@ -5,7 +5,7 @@ use treekeeper_controller::{foresight, rollback};
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_status::outcome::reasons::needs_another_commit;
 use treekeeper_status::{Attempt, Kind, next};
-use treekeeper_sync::action::SyncBody;
+use treekeeper_sync::action::{Overrides, SyncBody};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::safe_steps::push_fix;
@@ -85,8 +85,7 @@ impl ClusterService {
 
     async fn plan_briefly(&self, request: SyncRequest, run: &mut Run<'_>) -> Option<Receipt> {
         let overrides = request.overrides.clone();
-        let plan =
-            async |run: &mut Run<'_>| Ok(Box::pin(foresight::plan(self, request, &self.operator, run)).await);
+        let plan = async |run: &mut Run<'_>| Ok(foresight::plan(self, request, &self.operator, run).await);
         let planned = self.adopting(&overrides, run, plan).await.ok()??;
         matches!(planned.outcome, Outcome::Planned).then_some(planned)
     }
@@ -148,5 +147,14 @@ impl ClusterService {
         {
             receipt.guidance.next_steps = Some(next::after_plan(receipt, &status.conditions));
         }
+    }
+}
+
+/// Returns an operator's options, which hints repeat with those that would override the blockers.
+pub(super) fn requested(revision: Option<String>, overrides: &Overrides) -> SyncBody {
+    SyncBody {
+        commit: None,
+        revision,
+        overrides: overrides.clone(),
     }
 }

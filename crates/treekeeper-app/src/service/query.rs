@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_config::private_file::random_key;
 use treekeeper_controller::admission::{SyncRequest, Trigger, sync_request};
 use treekeeper_controller::store::records;
-use treekeeper_controller::{Service, deploy, rollback};
+use treekeeper_controller::{Service, rollback};
 use treekeeper_engine::{self as engine, Updates};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Failure, Intent, Phrase, Problem, Revision, ZnodePath};
@@ -17,11 +17,12 @@ use treekeeper_promotion::CommitAction;
 use treekeeper_report::history::Commits;
 use treekeeper_report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_session::Session;
-use treekeeper_sync::action::{Overrides, SyncBody};
+use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
+use super::hints::requested;
 use super::observe::Fetch;
 use super::{ClusterService, Run, blocking, on_new_session, unless};
 use crate::deploy::{restore, sync};
@@ -395,39 +396,50 @@ impl ClusterService {
     /// Plans a sync, a rollback or a restore without writing anything.
     async fn preview(&self, preview: &Preview, run: &mut Run<'_>) -> Result<(Receipt, PlanKind), Problem> {
         let session = &run.connection.session().clone();
-        let (request, overrides, warnings, (mode, kind)) = match preview {
-            Preview::Sync(SyncPreview {
-                revision,
-                overrides,
-                is_dry_run,
-                check,
-                reviewed,
-                retried,
-                ..
-            }) => {
-                let request = SyncRequest {
-                    check: *check,
-                    reviewed: reviewed.clone(),
-                    retried: retried.clone(),
-                    ..sync_request(Intent::Deploy, revision.clone(), overrides)?
-                };
-                let how = if *is_dry_run {
-                    (Mode::DryRun, PlanKind::Run(Command::Sync))
+        let is_fetched = self.is_daemon || self.newest.is_some();
+        match preview {
+            Preview::Sync(sync) => {
+                let (mode, command, kind) = if sync.is_dry_run {
+                    (Mode::DryRun, Command::Sync, PlanKind::Run(Command::Sync))
                 } else {
-                    (Mode::Plan, PlanKind::Pending)
+                    (Mode::Plan, Command::Plan, PlanKind::Pending)
                 };
-                (request, overrides, Vec::new(), how)
+                let request = SyncRequest {
+                    mode,
+                    is_fetched,
+                    check: sync.check,
+                    reviewed: sync.reviewed.clone(),
+                    retried: sync.retried.clone(),
+                    ..sync_request(Intent::Deploy, sync.revision.clone(), &sync.overrides)?
+                };
+                let trigger = sync.trigger(&self.operator);
+                let mut receipt = self.sync(&request, &trigger, run).await?;
+
+                let requested = requested(sync.revision.clone(), &sync.overrides);
+                if trigger == self.operator {
+                    self.add_next_steps(&mut receipt, command, requested, run).await;
+                } else {
+                    receipt.guidance.requested = requested;
+                }
+                Ok((receipt, kind))
             }
             Preview::Rollback { target, overrides } => {
                 let (revision, warnings) = unless(run.cancel, rollback::resolve(target, session)).await?;
-                let request = sync_request(Intent::Rollback, Some(revision), overrides)?;
                 // Show the plan even if it would be refused, because the user needs it to choose the overrides.
-                (
-                    request,
-                    overrides,
-                    warnings,
-                    (Mode::Plan, PlanKind::Run(Command::Rollback)),
-                )
+                let request = SyncRequest {
+                    mode: Mode::Plan,
+                    is_fetched,
+                    ..sync_request(Intent::Rollback, Some(revision), overrides)?
+                };
+                let mut receipt = self.sync(&request, &self.operator, run).await?;
+                receipt
+                    .warnings
+                    .splice(..0, warnings.into_iter().map(Phrase::from));
+
+                let requested = requested(Some(target.clone()), overrides);
+                self.add_next_steps(&mut receipt, Command::Rollback, requested, run)
+                    .await;
+                Ok((receipt, PlanKind::Run(Command::Rollback)))
             }
             Preview::Restore {
                 number,
@@ -437,52 +449,14 @@ impl ClusterService {
                 let service = self.clone().declining_backups(*no_backup);
                 let syncer = service.syncer()?;
                 let saved = unless(run.cancel, self.read_restore(session, *number, paths)).await?;
-                let receipt = self
-                    .operate(restore::restore(syncer, saved, restore::RestoreMode::DryRun), run)
-                    .await;
-                return Ok((receipt, PlanKind::Run(Command::Edit)));
+                let job = restore::restore(syncer, saved, Mode::DryRun);
+                Ok((self.operate(job, run).await, PlanKind::Run(Command::Edit)))
             }
             Preview::Heal(within) => {
-                return Ok((
-                    self.heal_preview(within.as_ref(), run).await?,
-                    PlanKind::Run(Command::Sync),
-                ));
+                let receipt = self.heal_preview(within.as_ref(), run).await?;
+                Ok((receipt, PlanKind::Run(Command::Sync)))
             }
-        };
-
-        let trigger = match preview {
-            Preview::Sync(sync) => sync.trigger(&self.operator),
-            _ => self.operator.clone(),
-        };
-        let request = SyncRequest {
-            mode,
-            is_fetched: self.is_daemon || self.newest.is_some(),
-            ..request
-        };
-        let plan = async |run: &mut Run<'_>| Box::pin(deploy::sync(self, &request, &trigger, run)).await;
-        // With `--adopt`, the plan runs on another session.
-        let mut receipt = self.adopting(overrides, run, plan).await?;
-        receipt
-            .warnings
-            .splice(..0, warnings.into_iter().map(Phrase::from));
-
-        // Hints repeat the operator's command with the options that would override its blockers.
-        let (command, revision) = match preview {
-            Preview::Rollback { target, .. } => (Command::Rollback, Some(target.clone())),
-            _ if mode == Mode::Plan => (Command::Plan, request.revision.clone()),
-            _ => (Command::Sync, request.revision.clone()),
-        };
-        let requested = SyncBody {
-            commit: None,
-            revision,
-            overrides: overrides.clone(),
-        };
-        if trigger == self.operator {
-            self.add_next_steps(&mut receipt, command, requested, run).await;
-        } else {
-            receipt.guidance.requested = requested;
         }
-        Ok((receipt, kind))
     }
 
     /// Returns the dry run of a heal that reverts the drift of one subtree, or all drift.

@@ -10,10 +10,13 @@ use treekeeper_model::{Problem, ZnodePath, printable};
 use treekeeper_status::reading::AheadReport;
 
 use crate::repository::Repository;
+use crate::worker::blocking;
 
 /// Returns how far the branch is ahead of the deployed commit, according to the last known tip of the remote.
-pub(crate) fn ahead(cluster: &ClusterReading, repository: &Repository) -> Option<AheadReport> {
-    let ahead = repository.source(None).ahead(&cluster.deployed()?).ok()??;
+pub(crate) async fn ahead(cluster: &ClusterReading, repository: &Repository) -> Option<AheadReport> {
+    let deployed = cluster.deployed()?;
+    let mut source = repository.source(None);
+    let ahead = blocking(move || Ok(source.ahead(&deployed)?)).await.ok()??;
     Some(AheadReport {
         commits: ahead.commits,
         target: ahead.tip,

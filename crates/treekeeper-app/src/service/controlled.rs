@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::{ServiceRules, SyncRequest};
 use treekeeper_controller::store::records;
 use treekeeper_controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
+use treekeeper_engine::solr::Solr;
 use treekeeper_engine::{self as engine, Connection, ConnectionOptions, Job, Updates};
 use treekeeper_git::GitError;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
@@ -21,15 +22,15 @@ use treekeeper_report::conclusion::Conclusion;
 use treekeeper_session::Session;
 use treekeeper_session::runtime::Tokio;
 use treekeeper_session::short_lived::with_short_connect_timeout;
-use treekeeper_solr::{CatchUp, DueReindex, ReindexResults, ReindexTerms};
+use treekeeper_solr::{self as solr, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_status::observation::Records;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Depth, Event, Mode, Outcome, Receipt, Restore, Timestamp};
 
-use super::{ClusterService, Detail, FleetGates, Run, blocking};
-use crate::deploy::follow_up::{Steps, run_optional};
+use super::{ClusterService, Detail, FleetGates, Run};
+use crate::deploy::follow_up::{self, run_optional};
 use crate::deploy::syncer::Syncer;
 use crate::deploy::{restore, sync};
 use crate::inspect::trees::TreeReader;
@@ -72,7 +73,9 @@ impl Service for ClusterService {
     }
 
     fn meaning(&self) -> Option<Meaning> {
-        ClusterService::meaning(self)
+        let rules = &self.syncer().ok()?.policy.rules;
+        let repository = self.repository().ok()?;
+        Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
     fn on_drift(&self, repository: OnDrift) -> OnDrift {
@@ -209,10 +212,8 @@ impl Service for ClusterService {
     }
 
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
-        let cluster = cluster.clone();
-        let repository = self.repository().ok()?.clone();
-        let ahead = blocking(move || Ok(status::ahead(&cluster, &repository))).await;
-        Some(ahead.ok()??.commits)
+        let ahead = status::ahead(cluster, self.repository().ok()?).await?;
+        Some(ahead.commits)
     }
 
     fn has_git_failed(receipt: &Receipt) -> bool {
@@ -303,13 +304,7 @@ impl Service for ClusterService {
         let Ok(syncer) = &self.syncer else {
             unreachable!("without a syncer, no step is owed");
         };
-        Steps {
-            syncer,
-            session,
-            updates,
-        }
-        .run(owed, cluster, receipt)
-        .await
+        follow_up::run(syncer, session, updates, owed, cluster, receipt).await
     }
 
     async fn catch_up(
@@ -318,17 +313,12 @@ impl Service for ClusterService {
         skipped: &SkippedReplicas,
         cluster: &ClusterReading,
     ) -> CatchUp {
-        let Ok(syncer) = &self.syncer else {
+        let Some((syncer, nodes)) = self.solr() else {
             return CatchUp::default();
         };
         let updates = &Self::unread_updates();
-        Steps {
-            syncer,
-            session,
-            updates,
-        }
-        .catch_up(skipped, cluster)
-        .await
+        let configsets = follow_up::configsets(syncer, session, updates, cluster);
+        solr::catch_up(nodes, &configsets, skipped).await
     }
 
     async fn check_reindexes(
@@ -338,15 +328,12 @@ impl Service for ClusterService {
         terms: ReindexTerms,
         cluster: &ClusterReading,
     ) -> ReindexResults {
-        let Ok(syncer) = &self.syncer else {
+        let Some((syncer, nodes)) = self.solr() else {
             return ReindexResults::default();
         };
-        let steps = Steps {
-            syncer,
-            session,
-            updates: &Self::unread_updates(),
-        };
-        steps.check_reindexes(due, terms, cluster).await
+        let updates = &Self::unread_updates();
+        let configsets = follow_up::configsets(syncer, session, updates, cluster);
+        solr::check_reindexes(nodes, &configsets, due, terms).await
     }
 
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
@@ -377,6 +364,11 @@ impl ClusterService {
 
     pub(super) fn memory(&self) -> Option<&GenerationRecord> {
         self.syncer.as_ref().ok()?.memory.as_ref()
+    }
+
+    fn solr(&self) -> Option<(&Syncer, &Solr)> {
+        let syncer = self.syncer.as_ref().ok()?;
+        Some((syncer, syncer.solr.as_ref()?))
     }
 
     /// Reads a backup, the safeguards to honor, and the ownership rules if it has a znode that may be shared as JSON.

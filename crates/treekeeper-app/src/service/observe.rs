@@ -7,7 +7,7 @@ use treekeeper_controller::admission::{SyncRequest, Trigger};
 use treekeeper_controller::operate::{self, Backlog};
 use treekeeper_controller::{Service, deploy, foresight};
 use treekeeper_engine::{self as engine, Job};
-use treekeeper_model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, Revision, whole_seconds};
 use treekeeper_promotion::{Facts, SyncTarget};
@@ -222,13 +222,6 @@ impl ClusterService {
         Some(facts)
     }
 
-    /// Returns how this configuration reads the files of a commit.
-    pub fn meaning(&self) -> Option<Meaning> {
-        let rules = &self.syncer().ok()?.policy.rules;
-        let repository = self.repository().ok()?;
-        Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
-    }
-
     pub(super) async fn read_cluster(&self, session: &Session) -> Result<ReadingWithDrift, Problem> {
         self.health()?;
         let rules = self.rules();
@@ -342,15 +335,7 @@ impl ClusterService {
         let cluster = reading.cluster();
         let repository = self.repository().ok()?;
         // This compares with the tip of the last fetch, without contacting the remote.
-        let noted = async || {
-            let cluster = cluster.clone();
-            let repository = repository.clone();
-            blocking(move || Ok(status::ahead(&cluster, &repository)))
-                .await
-                .ok()?
-        };
-
-        let ahead = noted().await;
+        let ahead = status::ahead(cluster, repository).await;
         let current = cluster.current()?;
         let is_rolled_back =
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
@@ -366,7 +351,7 @@ impl ClusterService {
 
         // A failed comparison may already have waited for git.
         if matches!(reading.drift, Drift::Known(..)) && self.resolve(None, run.cancel).await.is_ok() {
-            return noted().await;
+            return status::ahead(cluster, repository).await;
         }
         // Without a fresh tip, report nothing rather than a tip that the cluster contradicts.
         ahead.filter(|ahead| ahead.target == current && !is_rolled_back)

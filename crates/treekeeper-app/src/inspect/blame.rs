@@ -10,7 +10,7 @@ use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Problem, Properties, Revision, SourceFile, Text,
-    Value, ZnodePath, counted, decode, file_path, printable, utc,
+    Value, ZnodePath, counted, file_path, printable, utc,
 };
 use treekeeper_report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
@@ -401,10 +401,7 @@ fn of_mount(
     let path = &input.path;
     let (file, line, blamed) = place_in_mount(path, desired, mount, rules, revision, repository)?;
     let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
-    let live = input
-        .live
-        .as_ref()
-        .map(|live| decode(&live.data).into_properties());
+    let live = input.live_properties();
     let place = PlaceReport {
         file,
         line,

@@ -355,11 +355,6 @@ impl ClusterService {
             self.repository()?
                 .as_deployed(&wanted, &input.history, &self.syncer()?.policy.rules);
         let source = repository.source(Some(&wanted));
-        let source = if revision.is_none() {
-            source.with_quick_fetch()
-        } else {
-            source
-        };
 
         let reading = move || blame(&input, source, key.as_deref(), &rules);
         Ok(Answer::Blame(blocking(reading).await?))

@@ -83,43 +83,35 @@ impl Pattern {
 
     /// Returns the hit in a znode, if there is one.
     fn hit(&self, shown: ShownData<'_>) -> Option<Hit> {
-        let mut other_properties = Vec::new();
-        let (property, lines) = match shown.text() {
-            Some(text) => (None, self.lines(text)),
-            None => {
-                let found = shown
-                    .properties()
-                    .into_iter()
-                    .filter(|(_, line)| self.is_in(line));
-                other_properties.extend(found.skip(1).map(|(_, line)| self.excerpt(&line)));
-                self.in_properties(shown)
-            }
+        let (properties, lines) = match shown.text() {
+            Some(text) => (Vec::new(), self.lines(text)),
+            None => self.in_properties(shown),
         };
-        let property = property.or_else(|| Some(lines.first()?.text.clone()));
+        let mut properties = properties.into_iter();
+        let property = properties.next().or_else(|| Some(lines.first()?.text.clone()));
         let is_found = property.is_some() || shown.path.as_str().to_lowercase().contains(&self.lowercase);
         is_found.then(|| Hit {
             path: shown.path.as_str().to_owned(),
             property,
-            other_properties,
+            other_properties: properties.collect(),
             line_count: lines.len(),
             lines: lines.into_iter().take(LINES_MAX).collect(),
         })
     }
 
-    /// Returns the first property that matches, with the matching lines of its value if that has several.
-    fn in_properties(&self, shown: ShownData<'_>) -> (Option<String>, Vec<HitLine>) {
-        let properties = shown.properties();
-        let Some(place) = properties.iter().position(|(_, line)| self.is_in(line)) else {
-            return (None, Vec::new());
+    /// Returns the properties that match, with the matching lines of the first one's value if that has several.
+    fn in_properties(&self, shown: ShownData<'_>) -> (Vec<String>, Vec<HitLine>) {
+        let mut found = Vec::from_iter(shown.properties().into_iter().enumerate());
+        found.retain(|(_, (_, line))| self.is_in(line));
+        let Some((first, _)) = found.first() else {
+            return (Vec::new(), Vec::new());
         };
 
         let all = decode(shown.data).into_properties();
-        let (key, value) = &all.entries()[place];
+        let (key, value) = &all.entries()[*first];
         let text = numbered_lines_among(key, value, all.entries(), shown.secrets);
-        (
-            Some(self.excerpt(&properties[place].1)),
-            self.lines(text.unwrap_or_default()),
-        )
+        let excerpts = found.iter().map(|(_, (_, line))| self.excerpt(line));
+        (excerpts.collect(), self.lines(text.unwrap_or_default()))
     }
 
     fn lines(&self, text: Vec<NumberedLine>) -> Vec<HitLine> {

@@ -5,9 +5,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Phrase, Problem, Revision, counted, listed, phrase, quoted};
 use treekeeper_promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage};
+use treekeeper_report::Line;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
-use treekeeper_report::{Line, Word};
 use treekeeper_secrets::masked_reason;
 use treekeeper_session::short_lived::{SESSIONS_MAX, with_short_connect_timeout};
 use treekeeper_session::{Session, SessionOptions};
@@ -237,11 +237,7 @@ pub async fn store_decision(
         all - failures.len(),
         counted(all, "cluster")
     );
-    let mut lines = vec![Line::Problem {
-        word: Word::Error,
-        code: None,
-        text: text.into(),
-    }];
+    let mut lines = vec![Line::error(text)];
     lines.extend(failures.iter().map(|failure| Line::Text(format!("  {failure}"))));
     lines.push(Line::hint(
         "repeat the command when the remaining clusters are reachable, so that they also store the request",

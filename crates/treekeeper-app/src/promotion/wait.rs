@@ -10,11 +10,11 @@ use treekeeper_controller::watch::{CheckTimer, Watch};
 use treekeeper_engine::Connection;
 use treekeeper_model::code::Code;
 use treekeeper_model::problem::Kind;
-use treekeeper_model::{ClusterVersion, Failure, Observed, Phrase, Problem, Revision};
+use treekeeper_model::{ClusterVersion, Observed, Phrase, Problem, Revision};
 use treekeeper_promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::progress::CommitProgress;
-use treekeeper_report::{Line, Word, follow_up, summary};
+use treekeeper_report::{Line, follow_up, summary};
 use treekeeper_session::runtime::Tokio;
 use treekeeper_status::observation::DaemonPresence;
 use treekeeper_status::outcome::exit::Exit;
@@ -178,28 +178,20 @@ impl Wait {
                         hosts: Some(HostsState::Converged),
                         verdict: Some(verdict),
                         ..
-                    })) => failed(
-                        Exit::Unknown,
-                        Code::OUTCOME_UNKNOWN,
-                        format!("{after}: {}", verdict.sentence()),
-                    ),
+                    })) => Conclusion::unknown(format!("{after}: {}", verdict.sentence())),
                     Ok(Some(DeploymentState {
                         hosts: Some(HostsState::Unknown(why)),
                         ..
-                    })) => failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, format!("{after}: {why}")),
+                    })) => Conclusion::unknown(format!("{after}: {why}")),
                     Ok(_) => {
                         let text = format!("{after}: the hosts have not converged on {commit:.12}");
-                        let mut ended = failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
+                        let mut ended = Conclusion::failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
                         ended.lines.push(Line::hint(
                             "`treekeeper hosts` shows which hosts are behind or missing",
                         ));
                         ended
                     }
-                    Err(problem) => failed(
-                        Exit::Unknown,
-                        Code::OUTCOME_UNKNOWN,
-                        format!("{after}: {problem}"),
-                    ),
+                    Err(problem) => Conclusion::unknown(format!("{after}: {problem}")),
                 };
             }
 
@@ -208,9 +200,7 @@ impl Wait {
                 .await
                 .is_none()
             {
-                return (&Problem::from(Failure::new(format!(
-                    "interrupted while waiting; {commit:.12} was synced"
-                ))))
+                return (&Problem::error(format!("interrupted while waiting; {commit:.12} was synced")))
                     .into();
             }
         }
@@ -233,21 +223,17 @@ impl Wait {
             // The commit has failed, but the resulting stop or rollback is still pending.
             (Some(verdict), _) if verdict.is_responding() && !seen.is_unattended => return None,
             (Some(verdict), _) if verdict.is_rejected() => rejected(verdict),
-            _ if seen.is_unattended => failed(
-                Exit::Unknown,
-                Code::OUTCOME_UNKNOWN,
-                format!(
-                    "{commit:.12} has no verdict yet, and this configuration cannot give one; sync on a \
+            _ if seen.is_unattended => Conclusion::unknown(format!(
+                "{commit:.12} has no verdict yet, and this configuration cannot give one; sync on a \
                      configured machine"
-                ),
-            ),
+            )),
             (_, Some(HostsState::Broken(why))) => {
-                failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
+                Conclusion::failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
             }
             // A commit that has passed earlier still waits for a host that has fallen behind since.
             (_, Some(HostsState::Converging | HostsState::Unknown(_))) if !seen.is_stopped => return None,
             (Some(_), Some(HostsState::Failed(_))) => return None,
-            (None, Some(HostsState::Failed(why))) => failed(
+            (None, Some(HostsState::Failed(why))) => Conclusion::failed(
                 Exit::Unhealthy,
                 Code::DEPLOYMENT_FAILED,
                 format!("{commit:.12} failed: {why}"),
@@ -261,16 +247,14 @@ impl Wait {
             (None, Some(HostsState::Converged)) => {
                 Conclusion::done(format!("The hosts have converged on {commit:.12}."))
             }
-            (_, None) => failed(
-                Exit::Unknown,
-                Code::OUTCOME_UNKNOWN,
-                format!("another commit replaced {commit:.12} during the wait"),
-            ),
-            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if seen.is_stopped => failed(
-                Exit::Stopped,
-                Code::STOPPED,
-                format!("the cluster was stopped before {commit:.12} passed"),
-            ),
+            (_, None) => Conclusion::unknown(format!("another commit replaced {commit:.12} during the wait")),
+            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if seen.is_stopped => {
+                Conclusion::failed(
+                    Exit::Stopped,
+                    Code::STOPPED,
+                    format!("the cluster was stopped before {commit:.12} passed"),
+                )
+            }
             _ => return None,
         })
     }
@@ -290,13 +274,13 @@ impl Denial {
             "the verdict is unknown, because access was denied during the wait: {}",
             denied?
         );
-        (self.0?.elapsed() >= DENIED_MAX).then(|| failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, text))
+        (self.0?.elapsed() >= DENIED_MAX).then(|| Conclusion::unknown(text))
     }
 }
 
 /// Returns the failure of a commit, and whether the service is back after its rollback.
 fn rejected(verdict: &Verdict) -> Conclusion {
-    let mut ended = failed(
+    let mut ended = Conclusion::failed(
         Exit::Unhealthy,
         Code::DEPLOYMENT_FAILED,
         verdict.sentence().into(),
@@ -315,17 +299,6 @@ fn rejected(verdict: &Verdict) -> Conclusion {
         ));
     }
     ended
-}
-
-fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
-    Conclusion::new(
-        exit,
-        vec![Line::Problem {
-            word: Word::Error,
-            code: Some(code),
-            text: text.into(),
-        }],
-    )
 }
 
 /// Returns whether a wait has ended in an incident.
@@ -359,11 +332,7 @@ pub async fn for_stage(
             (began.elapsed() >= timeout).then(|| format!("timed out after {} s", timeout.as_secs()));
         // After a failed poll the progress is stale, so a timeout leaves the outcome unknown.
         let ended = match (&failure, &timed_out) {
-            (Some(problem), Some(after)) => Some(failed(
-                Exit::Unknown,
-                Code::OUTCOME_UNKNOWN,
-                format!("{after}: {problem}"),
-            )),
+            (Some(problem), Some(after)) => Some(Conclusion::unknown(format!("{after}: {problem}"))),
             _ => progress.conclusion(stage, timed_out.as_deref()),
         };
         // A lasting denial of access ends the wait before the timeout.
@@ -388,10 +357,7 @@ pub async fn for_stage(
             }
             Some(Err(problem)) => failure = Some(problem),
             None => {
-                return (
-                    progress,
-                    (&Problem::from(Failure::new("interrupted while waiting"))).into(),
-                );
+                return (progress, (&Problem::error("interrupted while waiting")).into());
             }
         }
     }

@@ -170,17 +170,13 @@ impl AuditEntry {
     pub fn lost(self) -> AuditEntry {
         let text = "the action has no recorded outcome: the process that ran it was killed, runs another \
                     release, or could not write the audit log";
-        let lines = vec![
-            Line::Problem {
-                word: Word::Error,
-                code: Some(Code::OUTCOME_UNKNOWN),
-                text: text.to_owned().into(),
-            },
-            Line::hint("check `treekeeper status` and `treekeeper history`"),
-        ];
+        let mut ended = Conclusion::unknown(text.to_owned());
+        ended
+            .lines
+            .push(Line::hint("check `treekeeper status` and `treekeeper history`"));
         AuditEntry {
             finished_at: None,
-            ..self.concluded(&Conclusion::new(Exit::Unknown, lines), Timestamp::UNIX_EPOCH)
+            ..self.concluded(&ended, Timestamp::UNIX_EPOCH)
         }
     }
 

@@ -6,7 +6,7 @@ use treekeeper_model::counted;
 use treekeeper_sync::operation::{CheckOutcome, Denial, Refusal};
 use treekeeper_sync::remedies::{Command, sentence};
 
-use crate::line::{Line, Word};
+use crate::line::Line;
 
 /// The result of a server check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -84,11 +84,7 @@ pub(crate) fn accepted(found: &CheckOutcome) -> String {
 /// Returns the error about the operation that the server would refuse, with hints.
 pub fn refused(refusal: &Refusal, command: Command) -> Vec<Line> {
     vec![
-        Line::Problem {
-            word: Word::Error,
-            code: Some(Refusal::CODE),
-            text: refusal.message().into(),
-        },
+        Line::failed(Refusal::CODE, refusal.message()),
         Line::Hint(sentence(&refusal.remedy(), command)),
     ]
 }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
+use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, Revision};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_status::outcome::reasons;
@@ -72,6 +73,16 @@ impl Conclusion {
     /// Returns a success that one sentence describes.
     pub fn done(text: impl Into<String>) -> Conclusion {
         Conclusion::new(Exit::Done, vec![Line::Text(text.into())])
+    }
+
+    /// Returns a failure with one message.
+    pub fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
+        Conclusion::new(exit, vec![Line::failed(code, text)])
+    }
+
+    /// Returns an unknown outcome with one message.
+    pub fn unknown(text: String) -> Conclusion {
+        Conclusion::failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, text)
     }
 
     /// Returns the outcome of an operation. If it was applied, `verb` starts the result sentence.

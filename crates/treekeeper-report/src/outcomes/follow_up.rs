@@ -5,7 +5,7 @@ use treekeeper_solr::{NeededReload, named};
 use treekeeper_status::outcome::exit::follow_up_failure;
 use treekeeper_sync::operation::{FollowUpEnd, Receipt};
 
-use crate::line::{Line, Word};
+use crate::line::Line;
 
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` retries; to cancel the retries, sync with `--drop-reload`";
@@ -54,11 +54,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
 
     // An unfinished step is the error if the operation itself has succeeded, and otherwise only a warning.
     match (follow_up_failure(receipt), &receipt.follow_up.end) {
-        (Some((_, code, why)), _) => lines.push(Line::Problem {
-            word: Word::Error,
-            code: Some(code),
-            text: why.to_owned().into(),
-        }),
+        (Some((_, code, why)), _) => lines.push(Line::failed(code, why.to_owned())),
         (None, FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why)) => {
             lines.push(Line::Warning(why.clone().into()))
         }

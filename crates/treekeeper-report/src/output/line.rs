@@ -83,6 +83,15 @@ impl Line {
             text: text.into(),
         }
     }
+
+    /// Returns an error with the code that explains it.
+    pub fn failed(code: Code, text: impl Into<Phrase>) -> Line {
+        Line::Problem {
+            word: Word::Error,
+            code: Some(code),
+            text: text.into(),
+        }
+    }
 }
 
 /// Returns a failure with its next steps.

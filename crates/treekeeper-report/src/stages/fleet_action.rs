@@ -7,11 +7,11 @@ use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::ActionKind;
 
+use crate::Line;
 use crate::audit::AuditEntry;
 use crate::hint::Invocation;
 use crate::output::table::table;
 use crate::reply::{Messages, Reply};
-use crate::{Line, Word};
 
 /// One action on several clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -90,16 +90,11 @@ impl FleetActionReport {
         if !failed.is_empty() {
             let names = listed(&failed, NAMED_MAX);
             let all = counted(self.clusters.len(), "cluster");
-            lines.push(Line::Problem {
-                word: Word::Error,
-                code: None,
-                text: format!(
-                    "the {} did not succeed in {} of {all}: {names}",
-                    printable(action),
-                    failed.len()
-                )
-                .into(),
-            });
+            lines.push(Line::error(format!(
+                "the {} did not succeed in {} of {all}: {names}",
+                printable(action),
+                failed.len()
+            )));
 
             let may_have_run = self
                 .clusters

@@ -17,7 +17,6 @@ use crate::conclusion::Conclusion;
 use crate::hint::Invocation;
 use crate::output::table::table;
 use crate::reply::{Messages, Reply};
-use crate::{Line, Word};
 
 /// The progress of one commit through the stages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -191,12 +190,7 @@ impl CommitProgress {
             "{timeout}{:.12} has not passed stage {stage}: {}",
             self.commit, cause.detail
         );
-        let line = Line::Problem {
-            word: Word::Error,
-            code: Some(code),
-            text: printable(&text).into_owned().into(),
-        };
-        Some(Conclusion::new(exit, vec![line]))
+        Some(Conclusion::failed(exit, code, printable(&text).into_owned()))
     }
 }
 

@@ -3,7 +3,6 @@
 use treekeeper_model::cluster::{OWN_PATH, StateNode};
 use treekeeper_model::{Observed, Problem};
 use treekeeper_plan::Plan;
-use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
@@ -137,14 +136,7 @@ pub(super) async fn audit_event(
     subject: &str,
 ) {
     let runtime = service.runtime();
-    let entry = AuditEntry::new(
-        &runtime.new_id(),
-        runtime.time(),
-        &service.rules().actor,
-        kind,
-        description,
-        None,
-    );
+    let entry = audit::new_entry(runtime, &service.rules().actor, kind, description, None);
     audit::record_or_warn(session, &entry.concluded(ended, runtime.time()), subject).await;
 }
 

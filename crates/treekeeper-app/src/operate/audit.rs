@@ -3,7 +3,9 @@
 use treekeeper_controller::Runtime;
 use treekeeper_controller::store::audit::in_time;
 pub use treekeeper_controller::store::audit::record;
-pub(crate) use treekeeper_controller::store::audit::{action, log, record_or_warn, record_unless_foreign};
+pub(crate) use treekeeper_controller::store::audit::{
+    action, log, new_entry, record_or_warn, record_unless_foreign,
+};
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_session::runtime::Tokio;

@@ -7,9 +7,9 @@ use treekeeper_engine::solr::{LiveConfigsets, Solr};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{ClusterVersion, Problem, ZnodePath, counted, printable};
 use treekeeper_process::progress::{Amount, Progress};
-use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::{ActionState, Conclusion};
 use treekeeper_secrets::SecretNames;
+use treekeeper_session::runtime::Tokio;
 use treekeeper_session::{self as zk, Session};
 use treekeeper_solr::{self as solr, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 use treekeeper_sync::operation::Depth;
@@ -158,14 +158,7 @@ impl Creation<'_> {
 
         // Solr finishes a creation even if this process dies, so the entry comes first.
         let request = format!("create the collection {}", wanted.description());
-        let entry = AuditEntry::new(
-            &audit::new_id(),
-            Timestamp::now(),
-            actor,
-            "create-collection",
-            &request,
-            None,
-        );
+        let entry = audit::new_entry(&Tokio, actor, "create-collection", &request, None);
         audit::record(session, &entry).await?;
         progress.begin("creating a collection", Amount::Uncounted);
         let result = match solr::create(self.solr, &configsets, &configset, wanted).await {

@@ -7,9 +7,9 @@ use treekeeper_model::code::Code;
 use treekeeper_model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
 use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
 use treekeeper_model::{NAMED_DETAILED_MAX, Problem, ZnodePath, listed, printable};
-use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_report::hardening::{Difference, HardeningReport, root_advice};
+use treekeeper_session::runtime::Tokio;
 use treekeeper_session::{self as zk, OwnZnode, Session, SessionOptions, ZkError};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::operation::{Depth, Timestamp};
@@ -137,14 +137,7 @@ impl<'a> Hardener<'a> {
         // Keep the warning that online hosts may lose access, which only the earlier comparison has.
         report.advice.extend(before.lockout);
 
-        let entry = AuditEntry::new(
-            &audit::new_id(),
-            Timestamp::now(),
-            actor,
-            "harden",
-            "acl harden",
-            None,
-        );
+        let entry = audit::new_entry(&Tokio, actor, "harden", "acl harden", None);
         let conclusion = match failure(&report) {
             Some(problem) => (&problem).into(),
             None => Conclusion::done(report.summary()),

@@ -152,14 +152,7 @@ impl ClusterService {
         self.check_saved(&saved, overrides.on_drift)?;
         let request = sync_request(Intent::Deploy, None, overrides)?;
         let described = format!("apply of a saved plan{overrides}");
-        let entry = AuditEntry::new(
-            &audit::new_id(),
-            Timestamp::now(),
-            &self.actor,
-            "apply",
-            &described,
-            reason,
-        );
+        let entry = audit::new_entry(&Tokio, &self.actor, "apply", &described, reason);
 
         let apply = async |run: &mut Run<'_>| {
             let receipt = Box::pin(self.apply_saved(&saved, request, run)).await?;

@@ -17,6 +17,17 @@ use crate::runtime::Runtime;
 /// How long writing an entry may take.
 const WRITE_MAX: Duration = Duration::from_secs(3);
 
+/// Returns the pending entry of an event that begins now, under a new id.
+pub fn new_entry(
+    runtime: &impl Runtime,
+    by: &str,
+    kind: &str,
+    text: &str,
+    reason: Option<&str>,
+) -> AuditEntry {
+    AuditEntry::new(&runtime.new_id(), runtime.time(), by, kind, text, reason)
+}
+
 /// Appends an entry.
 ///
 /// # Errors

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_promotion::{HEALTH_CHECK, OnFailure, Verdict};
-use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_status::outcome::reasons;
 use treekeeper_sync::action::{Action, ActionRequest};
@@ -286,20 +285,10 @@ impl<S: Service> Watch<'_, S> {
         description: &str,
         ended: &Conclusion,
     ) {
-        let now = self.service.runtime().time();
-        let entry = AuditEntry::new(
-            &self.service.runtime().new_id(),
-            now,
-            &self.settings.actor,
-            action,
-            description,
-            Some(&failed.sentence()),
-        );
-        audit::record_or_warn(
-            session,
-            &entry.concluded(ended, now),
-            &format!("the {description}"),
-        )
-        .await;
+        let runtime = self.service.runtime();
+        let reason = failed.sentence();
+        let entry = audit::new_entry(runtime, &self.settings.actor, action, description, Some(&reason));
+        let entry = entry.concluded(ended, runtime.time());
+        audit::record_or_warn(session, &entry, &format!("the {description}")).await;
     }
 }

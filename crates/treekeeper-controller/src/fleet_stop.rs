@@ -7,12 +7,12 @@ use futures_util::future::join_all;
 use treekeeper_model::Problem;
 use treekeeper_model::fleet_stop::{FleetStop, WITNESSES_MAX};
 use treekeeper_report::audit::AuditEntry;
-use treekeeper_report::conclusion::Conclusion;
 use treekeeper_sync::action::{Action, ActionRequest};
-use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::intervention::Command;
 
 use super::connection::Connection;
 use super::membership::Membership;
+use super::operate::hold;
 use super::runtime::Runtime;
 use super::service::{Cancel, Service};
 use super::store::{audit, pauses, records};
@@ -67,17 +67,13 @@ pub(super) async fn apply<S: Service>(
         .as_deref()
         .unwrap_or("requested for several clusters at once")
         .to_owned();
-    let ending = service
-        .acting(&request, None)
-        .intervene(connection, Command::Stop { reason: Some(reason) }, cancel)
-        .await;
-    let conclusion = Conclusion::of_intervention(&ending, &[]);
-    if !matches!(ending, Ending::Stopped { .. }) {
-        let why = conclusion.result;
-        return Err(Problem::error(format!(
+    let command = Command::Stop { reason: Some(reason) };
+    let stopped = hold(service, &stop.by, command, connection, cancel).await;
+    let conclusion = stopped.map_err(|why| {
+        Problem::error(format!(
             "cannot apply the stop that was requested for several clusters: {why}"
-        )));
-    }
+        ))
+    })?;
 
     // The record keeps the same stop from being applied again after a resume.
     let applied = FleetStop {

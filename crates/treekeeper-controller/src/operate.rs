@@ -1,16 +1,18 @@
 //! The execution of an operation together with its follow-up steps.
 
 use treekeeper_model::cluster::{OWN_PATH, StateNode};
-use treekeeper_model::{Observed, Problem};
+use treekeeper_model::{Observed, Phrase, Problem};
 use treekeeper_plan::Plan;
 use treekeeper_report::conclusion::Conclusion;
+use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::exchange::Client;
+use treekeeper_sync::intervention::{self, Ending};
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;
 
 use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
-use super::service::{Run, Service, Task};
+use super::service::{Cancel, Run, Service, Task};
 use super::steps::Steps;
 use super::store::{audit, ledger, records};
 
@@ -138,6 +140,33 @@ pub(super) async fn audit_event(
     let runtime = service.runtime();
     let entry = audit::new_entry(runtime, &service.rules().actor, kind, description, None);
     audit::record_or_warn(session, &entry.concluded(ended, runtime.time()), subject).await;
+}
+
+/// Raises ALL STOP, or writes a lost pin again, in the name of `by`.
+///
+/// # Errors
+/// Returns why the hold was not written.
+pub(super) async fn hold<S: Service>(
+    service: &S,
+    by: &str,
+    command: intervention::Command,
+    connection: &mut S::Connection,
+    cancel: &Cancel<S>,
+) -> Result<Conclusion, Phrase> {
+    let request = ActionRequest {
+        action: Action::Stop,
+        by: by.to_owned(),
+        reason: None,
+        reviewed: None,
+    };
+    let service = service.acting(&request, None);
+    let ending = Box::pin(service.intervene(connection, command, cancel)).await;
+
+    let conclusion = Conclusion::of_intervention(&ending, &[]);
+    match ending {
+        Ending::Stopped { .. } | Ending::Repinned => Ok(conclusion),
+        _ => Err(conclusion.result),
+    }
 }
 
 /// Runs the follow-up steps of a forced sync, after clearing an earlier failure of its commit.

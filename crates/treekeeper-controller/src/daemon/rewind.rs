@@ -13,18 +13,18 @@ use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use treekeeper_model::rewind::{Emptied, REWOUND, Rewind};
 use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
-use treekeeper_report::conclusion::{ActionState, Conclusion};
+use treekeeper_report::conclusion::ActionState;
 use treekeeper_secrets::masked_reason;
 use treekeeper_status::observation::Records;
-use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::exchange::{Client, ZkReply, ZkRequest};
-use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::intervention::Command;
 use treekeeper_sync::operation::Depth;
 
 use super::Daemon;
 use super::process::{CancelOf, ConnectionOf, Process, SessionOf};
 use crate::connection::{ClusterClient, Connection};
 use crate::last_state::LastState;
+use crate::operate::hold;
 use crate::runtime::Runtime;
 use crate::service::Service;
 use crate::store::{audit, pauses, records};
@@ -191,21 +191,16 @@ impl<P: Process> Daemon<P> {
         }
 
         // The stop keeps its author.
-        let request = ActionRequest {
-            action: Action::Stop,
-            by: note.map_or(&self.rules.actor, |note| &note.by).clone(),
-            reason: None,
-            reviewed: None,
+        let by = note.map_or(&self.rules.actor, |note| &note.by);
+        let failed = |why| {
+            Problem::error(format!(
+                "cannot reapply a hold that was lost in the restore: {why}"
+            ))
         };
-        let service = self.service.acting(&request, None);
         for command in commands {
-            let ending = Box::pin(service.intervene(connection, command, cancel)).await;
-            if !matches!(ending, Ending::Repinned | Ending::Stopped { .. }) {
-                let why = Conclusion::of_intervention(&ending, &[]).result;
-                return Err(Problem::error(format!(
-                    "cannot reapply a hold that was lost in the restore: {why}"
-                )));
-            }
+            hold(&self.service, by, command, connection, cancel)
+                .await
+                .map_err(failed)?;
         }
         Ok(())
     }

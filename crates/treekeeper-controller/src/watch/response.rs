@@ -6,8 +6,7 @@ use treekeeper_model::{Intent, Problem, Revision};
 use treekeeper_promotion::{HEALTH_CHECK, OnFailure, Verdict};
 use treekeeper_report::conclusion::Conclusion;
 use treekeeper_status::outcome::reasons;
-use treekeeper_sync::action::{Action, ActionRequest};
-use treekeeper_sync::intervention::{self, Ending};
+use treekeeper_sync::intervention;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
@@ -16,7 +15,7 @@ use super::{Watch, WatchState};
 use crate::admission::{SyncRequest, Trigger};
 use crate::admit::admit;
 use crate::connection::{ClusterClient, Connection};
-use crate::operate::{Backlog, operate};
+use crate::operate::{Backlog, hold, operate};
 use crate::restore;
 use crate::runtime::Runtime;
 use crate::service::{Run, Service, Session, Task};
@@ -244,31 +243,10 @@ impl<S: Service> Watch<'_, S> {
             let why = no_rollback
                 .map(|why| format!("; the commit was not rolled back: {why}"))
                 .unwrap_or_default();
-            let request = ActionRequest {
-                action: Action::Stop,
-                by: HEALTH_CHECK.to_owned(),
-                reason: None,
-                reviewed: None,
-            };
-            let ending = self
-                .service
-                .acting(&request, None)
-                .intervene(
-                    connection,
-                    intervention::Command::Stop {
-                        reason: Some(failed.sentence_without_commits().words(&why).into()),
-                    },
-                    self.cancel,
-                )
-                .await;
-
-            let ended = Conclusion::of_intervention(&ending, &[]);
-            if !matches!(ending, Ending::Stopped { .. }) {
-                return Err(Problem::error(format!(
-                    "cannot stop the cluster: {}",
-                    ended.result
-                )));
-            }
+            let reason = Some(failed.sentence_without_commits().words(&why).into());
+            let command = intervention::Command::Stop { reason };
+            let stopped = hold(self.service, HEALTH_CHECK, command, connection, self.cancel).await;
+            let ended = stopped.map_err(|why| Problem::error(format!("cannot stop the cluster: {why}")))?;
             self.audit(session, failed, "stop", "automatic stop", &ended)
                 .await;
         }

@@ -33,14 +33,6 @@ impl Target {
     }
 }
 
-/// A previously deployed commit, found in the history.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct EarlierDeployment {
-    commit: String,
-    /// Warnings about skipped history entries, and about the target of a number; safe to print.
-    warnings: Vec<String>,
-}
-
 /// Runs a rollback.
 ///
 /// # Errors
@@ -84,7 +76,7 @@ pub async fn run<S: Service>(
 /// See [`resolve`].
 pub(super) async fn fix_target(body: &mut RollbackBody, session: &impl ClusterClient) -> Result<(), Problem> {
     if let Target::Steps(steps) = Target::parse(&body.target) {
-        let meant = deployed_before(session, steps).await?.commit;
+        let (meant, _) = deployed_before(session, steps).await?;
         match &body.commit {
             // The leader then refuses it as differing from the review.
             Some(reviewed) if reviewed.as_str() != meant => body.target = meant,
@@ -99,20 +91,20 @@ pub(super) async fn fix_target(body: &mut RollbackBody, session: &impl ClusterCl
 /// # Errors
 /// Fails if the history does not reach that far, or the session is lost.
 pub async fn resolve(target: &str, session: &impl ClusterClient) -> Result<(String, Vec<String>), Problem> {
-    Ok(match Target::parse(target) {
-        Target::Revision(revision) => (revision, Vec::new()),
-        Target::Steps(steps) => {
-            let earlier = deployed_before(session, steps).await?;
-            (earlier.commit, earlier.warnings)
-        }
-    })
+    match Target::parse(target) {
+        Target::Revision(revision) => Ok((revision, Vec::new())),
+        Target::Steps(steps) => deployed_before(session, steps).await,
+    }
 }
 
-/// Returns the commit that was deployed `steps` deployments ago.
+/// Returns the commit that was deployed `steps` deployments ago, with warnings that are safe to print.
 ///
 /// # Errors
 /// Fails if the history does not reach that far, or the session is lost.
-async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<EarlierDeployment, Problem> {
+async fn deployed_before(
+    session: &impl ClusterClient,
+    steps: usize,
+) -> Result<(String, Vec<String>), Problem> {
     let cluster = session.read_cluster(Depth::Versions).await;
     let recorded = session.history().await;
     let cluster = cluster?;
@@ -143,9 +135,9 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
             "skipping history entry {number}, which cannot be read: {reason}"
         ))
     });
-    let earlier = |commit: &str| EarlierDeployment {
-        commit: commit.to_owned(),
-        warnings: passed_over.chain(counted_back(steps, commit)).collect(),
+    let earlier = |commit: &str| {
+        let warnings = passed_over.chain(counted_back(steps, commit));
+        (commit.to_owned(), warnings.collect())
     };
 
     // If the history is too short, the error says how far it reaches.

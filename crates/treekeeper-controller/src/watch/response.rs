@@ -125,6 +125,10 @@ impl<S: Service> Watch<'_, S> {
             lock_wait_min: LOCK_WAIT,
             ..SyncRequest::default()
         };
+        let failure = |problem: Problem| Receipt {
+            outcome: Outcome::Failed(problem.into()),
+            ..Receipt::default()
+        };
         // The rollback removes the top-level znodes that were created during `undone_syncs`, and writes the
         // backup copies in `overwritten` back.
         let attempt = async |undone_syncs, overwritten| {
@@ -135,10 +139,7 @@ impl<S: Service> Watch<'_, S> {
             };
             Box::pin(self.sync(&request, &trigger))
                 .await
-                .unwrap_or_else(|problem| Receipt {
-                    outcome: Outcome::Failed(problem.into()),
-                    ..Receipt::default()
-                })
+                .unwrap_or_else(failure)
         };
 
         let Undone {
@@ -147,12 +148,7 @@ impl<S: Service> Watch<'_, S> {
             mut warnings,
         } = match Undone::read(self.service, session, target).await {
             Ok(undone) => undone,
-            Err(problem) => {
-                return Receipt {
-                    outcome: Outcome::Failed(problem.into()),
-                    ..Receipt::default()
-                };
-            }
+            Err(problem) => return failure(problem),
         };
 
         // A refusal to remove new roots, or to put adopted znodes back, must never prevent the rest of the rollback.

@@ -133,15 +133,8 @@ impl Ledger {
                         .retain(|it| !it.is_withdrawal() || !obsolete.contains(&it.commit));
                 }
 
-                self.rejections.push(Rejection {
-                    commit: commit.clone(),
-                    cluster: cluster.to_owned(),
-                    cause: cause.clone(),
-                    tree: None,
-                    since: None,
-                    refused_configsets: Vec::new(),
-                    stage_target: None,
-                });
+                self.rejections
+                    .push(Rejection::new(cluster, commit, cause.clone()));
             }
             // A retry lifts the rejections and drops any promotion, so the commits must pass the gates again.
             LedgerChange::Retry(commits) => {

@@ -141,11 +141,7 @@ mod tests {
             },
             Cause::Reverted { by: commit.clone() },
         ];
-        let member = Member {
-            name: "prod-1".into(),
-            ..Member::default()
-        };
-        let rejections = causes.map(|cause| Wait::Rejected(Rejection::new(&member, &commit, cause)));
+        let rejections = causes.map(|cause| Wait::Rejected(Rejection::new("prod-1", &commit, cause)));
         let others = [
             Wait::NotPassed { stage: "prod".into() },
             Wait::Witnesses {

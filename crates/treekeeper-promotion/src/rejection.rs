@@ -28,14 +28,14 @@ impl Rejection {
                 .ledger
                 .undone_change(verdict)
                 .map(|change| change.since),
-            ..Rejection::new(member, &verdict.commit, cause)
+            ..Rejection::new(&member.name, &verdict.commit, cause)
         })
     }
 
-    pub(super) fn new(member: &Member, commit: &Revision, cause: Cause) -> Rejection {
+    pub(super) fn new(cluster: &str, commit: &Revision, cause: Cause) -> Rejection {
         Rejection {
             commit: commit.clone(),
-            cluster: member.name.clone(),
+            cluster: cluster.to_owned(),
             cause,
             tree: None,
             since: None,
@@ -375,18 +375,11 @@ impl Ledger {
         match error {
             None => self.rejections.retain(|it| !is_it(it)),
             Some(_) if self.rejections.iter().any(is_it) => {}
-            Some(error) => self.rejections.push(Rejection {
-                commit: commit.clone(),
-                cluster: cluster.to_owned(),
-                cause: Cause::Invalid {
-                    reason: shortened(error),
-                    at,
-                },
-                tree: None,
-                since: None,
-                refused_configsets: Vec::new(),
-                stage_target: None,
-            }),
+            Some(error) => {
+                let reason = shortened(error);
+                let cause = Cause::Invalid { reason, at };
+                self.rejections.push(Rejection::new(cluster, commit, cause));
+            }
         }
     }
 

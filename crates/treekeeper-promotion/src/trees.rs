@@ -165,7 +165,11 @@ impl Facts {
             .iter()
             .filter_map(|comparison| member.recurrences.get(comparison)?.as_ref());
         let description = found.find(|recurrence| recurrence.is_whole)?.description();
-        Some(Rejection::new(member, commit, Cause::SameChange { description }))
+        Some(Rejection::new(
+            &member.name,
+            commit,
+            Cause::SameChange { description },
+        ))
     }
 
     fn comparisons(&self, member: &Member, commit: &Revision) -> Vec<Comparison> {
@@ -224,7 +228,7 @@ impl Facts {
                 withdrawn: self.withdrawn_from(member).find(is_same)?.0.clone(),
             },
         };
-        Some(Rejection::new(member, commit, cause))
+        Some(Rejection::new(&member.name, commit, cause))
     }
 
     /// Returns the rejection of a watched commit that a newer commit reverts.
@@ -234,7 +238,7 @@ impl Facts {
         let by = self
             .possible_reverts(member)
             .find(|it| member.has_same_tree(it, previous))?;
-        let rejection = Rejection::new(member, &soaking.commit, Cause::Reverted { by: by.clone() });
+        let rejection = Rejection::new(&member.name, &soaking.commit, Cause::Reverted { by: by.clone() });
         Some(rejection).filter(|it| !member.health.ledger.is_promoted(&it.commit))
     }
 

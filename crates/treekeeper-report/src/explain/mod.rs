@@ -10,19 +10,22 @@ mod read;
 pub use exits::{EXITS, ExitMeaning, exit};
 pub use read::entries;
 
+use schemars::JsonSchema;
+use serde::Serialize;
+use strum::IntoStaticStr;
 use treekeeper_model::code::Code;
 use treekeeper_plan::similarity;
 
-/// One entry of the catalogue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An entry of the catalog.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "EntryReport")]
 pub struct Entry {
-    /// The stable code, such as `TK0104`.
     pub code: Code,
-    /// A searchable name, such as `below-property`.
+    // A searchable name, such as `below-property`.
     pub name: &'static str,
     /// One line.
     pub title: &'static str,
-    /// The meaning and the reason: a paragraph of full sentences.
+    // The meaning and the reason: a paragraph of full sentences.
     pub text: String,
     /// Examples of the cause, and their corrected versions.
     pub samples: Vec<Sample>,
@@ -30,17 +33,23 @@ pub struct Entry {
 }
 
 /// Part of a tree file or of a terminal session.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "SampleReport")]
 pub struct Sample {
+    /// The kind of sample.
+    #[schemars(with = "String")]
     pub kind: SampleKind,
-    /// The text after the kind: the file's name, a limit, or the notation of bytes. May be empty.
+    /// The label that follows the kind.
+    // It is a file's name, a limit or the notation of bytes, and may be empty.
     pub label: &'static str,
-    /// The lines, each with its line end.
+    // The lines, each with its line end.
     pub text: String,
 }
 
-/// The kind of a sample.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The kind of a sample. Its name precedes the sample in a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, IntoStaticStr)]
+#[serde(rename_all = "lowercase")]
+#[strum(const_into_str)]
 pub enum SampleKind {
     /// A tree file that causes the code.
     Wrong,
@@ -48,17 +57,6 @@ pub enum SampleKind {
     Right,
     /// The output of a command.
     Example,
-}
-
-impl SampleKind {
-    /// Returns the word that precedes a sample.
-    pub fn word(self) -> &'static str {
-        match self {
-            SampleKind::Wrong => "Wrong",
-            SampleKind::Right => "Right",
-            SampleKind::Example => "Example",
-        }
-    }
 }
 
 impl Entry {

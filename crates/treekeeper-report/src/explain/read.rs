@@ -81,7 +81,7 @@ fn heading_of_sample(line: &'static str) -> Option<(SampleKind, &'static str)> {
     let kinds = [SampleKind::Wrong, SampleKind::Right, SampleKind::Example];
     let line = line.strip_suffix(':')?;
     kinds.into_iter().find_map(|kind| {
-        let rest = line.strip_prefix(kind.word())?;
+        let rest = line.strip_prefix(kind.into_str())?;
         let label = if rest.is_empty() {
             rest
         } else {
@@ -103,7 +103,11 @@ mod tests {
         );
         for sample in &entry.samples {
             let comma = if sample.label.is_empty() { "" } else { ", " };
-            out.push_str(&format!("\n{}{comma}{}:\n\n", sample.kind.word(), sample.label));
+            out.push_str(&format!(
+                "\n{}{comma}{}:\n\n",
+                sample.kind.into_str(),
+                sample.label
+            ));
             for line in sample.text.lines() {
                 out.push_str(&format!("{INDENT}{line}\n"));
             }

@@ -4,36 +4,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
 
-use crate::explain::{Entry, ExitMeaning, Sample};
+use crate::explain::{Entry, ExitMeaning};
 use crate::output::table::table;
-
-/// An entry of the catalog.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct EntryReport {
-    pub code: Code,
-    pub name: &'static str,
-    /// One line.
-    pub title: &'static str,
-    pub text: String,
-    /// Examples of the cause, and their corrected versions.
-    pub samples: Vec<SampleReport>,
-    pub fix: String,
-}
-
-/// Part of a tree file or of a terminal session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct SampleReport {
-    /// The kind of sample.
-    pub kind: String,
-    /// The label that follows the kind.
-    pub label: &'static str,
-    pub text: String,
-}
 
 /// The complete catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Catalogue {
-    pub entries: Vec<EntryReport>,
+    pub entries: Vec<Entry>,
 }
 
 /// The explanation of an exit code.
@@ -43,34 +20,6 @@ pub struct ExitPage {
     pub meaning: &'static str,
     /// The codes of the refusals and errors that cause this exit code.
     pub causes: Vec<Code>,
-}
-
-impl EntryReport {
-    /// Returns the report of an entry.
-    pub fn of(entry: &Entry) -> EntryReport {
-        let sample = |sample: &Sample| SampleReport {
-            kind: sample.kind.word().to_lowercase(),
-            label: sample.label,
-            text: sample.text.clone(),
-        };
-        EntryReport {
-            code: entry.code,
-            name: entry.name,
-            title: entry.title,
-            text: entry.text.clone(),
-            samples: entry.samples.iter().map(sample).collect(),
-            fix: entry.fix.clone(),
-        }
-    }
-}
-
-impl Catalogue {
-    /// Returns the list of these entries.
-    pub fn of(entries: &[Entry]) -> Catalogue {
-        Catalogue {
-            entries: entries.iter().map(EntryReport::of).collect(),
-        }
-    }
 }
 
 impl ExitPage {
@@ -112,7 +61,11 @@ pub fn page(entry: &Entry) -> String {
     );
     for sample in &entry.samples {
         let comma = if sample.label.is_empty() { "" } else { ", " };
-        out.push_str(&format!("\n{}{comma}{}:\n\n", sample.kind.word(), sample.label));
+        out.push_str(&format!(
+            "\n{}{comma}{}:\n\n",
+            sample.kind.into_str(),
+            sample.label
+        ));
         for line in sample.text.lines() {
             out.push_str(&format!("    {line}\n"));
         }

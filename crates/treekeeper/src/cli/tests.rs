@@ -60,7 +60,7 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("config-check", Reply::<reply::Checked>::json_schema),
         ("config-show", Reply::<config::ConfigReport>::json_schema),
         ("doctor", Reply::<findings::FindingsReport>::json_schema),
-        ("explain", Reply::<Either<page::EntryReport, Either<page::Catalogue, page::ExitPage>>>::json_schema),
+        ("explain", Reply::<Either<treekeeper_report::explain::Entry, Either<page::Catalogue, page::ExitPage>>>::json_schema),
         ("export", Reply::<Either<export::ExportReply, Either<export::SnapshotReply, treekeeper_report::acl_rules::ExportedRules>>>::json_schema),
         ("fmt", Reply::<files::FormatReport>::json_schema),
         ("get", Reply::<Either<WithProperties<get::GetTarget>, Property>>::json_schema),

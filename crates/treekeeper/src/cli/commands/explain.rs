@@ -5,7 +5,7 @@
 use clap::Args;
 use treekeeper_model::{Problem, printable};
 use treekeeper_report::explain;
-use treekeeper_report::page::{self, Catalogue, EntryReport, ExitPage};
+use treekeeper_report::page::{self, Catalogue, ExitPage};
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::fold;
@@ -51,7 +51,7 @@ pub fn run(global: &Global, options: &ExplainArgs) -> Result<Exit, Problem> {
     }
     let entry = explain::find(&wanted).ok_or_else(|| unknown(&wanted))?;
     if global.json {
-        print_ok(EntryReport::of(&entry))?
+        print_ok(&entry)?
     } else {
         print_page(&page::page(&entry))?
     }
@@ -68,7 +68,7 @@ fn print_page(text: &str) -> Result<(), Problem> {
 fn list(json: bool) -> Result<(), Problem> {
     let entries = explain::entries();
     if json {
-        print_ok(Catalogue::of(&entries))
+        print_ok(Catalogue { entries })
     } else {
         print_bytes(page::list(&entries).as_bytes())
     }

@@ -73,15 +73,9 @@ pub fn write_changes(
     out: &mut impl Write,
     plan: &Plan,
     batches: &[Batch],
-    about: PlanAnnotations<'_>,
     secrets: Secrets<'_>,
 ) -> fmt::Result {
-    let options = DisplayOptions {
-        last_writes: about.last_writes,
-        origins: about.origins,
-        ..options(secrets)
-    };
-    write_plan(out, plan, batches, &options)
+    write_plan(out, plan, batches, &options(secrets))
 }
 
 /// Writes the changes of an applied plan as text.

@@ -6,7 +6,6 @@ use treekeeper_config::private_file::random_key;
 use treekeeper_engine::{Job, Updates};
 use treekeeper_model::Problem;
 use treekeeper_plan::Secrets;
-use treekeeper_plan::json::PlanAnnotations;
 use treekeeper_report::plan::write_changes;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
@@ -83,9 +82,7 @@ pub fn perform(
     let mut print = |event: &Event| match (event, service.syncer()) {
         (Event::Planned(plan, batches), Ok(syncer)) if shows_plan => {
             let secrets = Secrets::Hashed(&syncer.policy.rules.secret_names, &key);
-            printed = print_with(|mut out| {
-                write_changes(&mut out, plan, batches, PlanAnnotations::default(), secrets)
-            });
+            printed = print_with(|mut out| write_changes(&mut out, plan, batches, secrets));
         }
         (Event::Planned(..), _) => {}
         (event, _) => print_event(event),

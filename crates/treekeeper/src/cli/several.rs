@@ -24,32 +24,30 @@ use super::say;
 use super::server::ServerArgs;
 use super::stdout::{print_folded, print_reply, print_text};
 
-/// The clusters of an action, instead of one.
+/// The options of an action that can run on one cluster, a stage or all clusters.
 #[derive(Clone, Debug, Args)]
-pub struct FleetSelectionArgs {
+pub struct FleetActionArgs {
     /// Act on every cluster of this stage, in parallel
     #[arg(long, value_name = "NAME", conflicts_with = "all")]
     stage: Option<String>,
     /// Act on every cluster, in parallel
     #[arg(long)]
     all: bool,
+    #[command(flatten)]
+    pub action: ActionArgs,
+    #[command(flatten)]
+    pub server: ServerArgs,
 }
 
-impl FleetSelectionArgs {
+impl FleetActionArgs {
     /// Runs an action on the selected clusters, prints the outcome, and returns the exit code.
     ///
     /// # Errors
     /// An unknown stage; a daemon that does not answer; for one cluster, the errors of the action.
-    pub fn run(
-        &self,
-        global: &Global,
-        options: &ActionArgs,
-        server: &ServerArgs,
-        action: Action,
-    ) -> Result<Exit, Problem> {
+    pub fn run(&self, global: &Global, action: Action) -> Result<Exit, Problem> {
         // Without `--stage` or `--all`, this is an ordinary action on one cluster.
         if !self.is_set(global)? {
-            return options.run(global, server, action).map_err(|problem| {
+            return self.action.run(global, &self.server, action).map_err(|problem| {
                 let is_ambiguous = || {
                     global.cluster().is_none() && global.fleet().is_ok_and(|fleet| fleet.members().len() > 1)
                 };
@@ -65,15 +63,15 @@ impl FleetSelectionArgs {
         // Refuse invalid arguments once, before any cluster is contacted.
         check_action(&action)?;
         let stage = self.stage.as_deref();
-        let waits = options.waits(server)?;
+        let waits = self.action.waits(&self.server)?;
         let request = ActionRequest {
             action,
             by: actor(),
-            reason: options.why.reason.as_deref().map(masked_reason),
+            reason: self.action.why.reason.as_deref().map(masked_reason),
             reviewed: None,
         };
 
-        let report = match server.daemon(global)? {
+        let report = match self.server.daemon(global)? {
             Some(daemon) => block_on(async |cancel| {
                 let submitted =
                     cancel.run_until_cancelled(daemon.remote().submit_to_several(&request, stage, waits));
@@ -96,16 +94,16 @@ impl FleetSelectionArgs {
     ///
     /// # Errors
     /// An unknown stage; a daemon that does not answer; for one cluster, the errors of the query.
-    pub fn show(&self, global: &Global, server: &ServerArgs, query: &Query) -> Result<Exit, Problem> {
+    pub fn show(&self, global: &Global, query: &Query) -> Result<Exit, Problem> {
         if !self.is_set(global)? {
-            return show(global, server, query, global.view());
+            return show(global, &self.server, query, global.view());
         }
         if global.json {
             return Err(Problem::usage("with --json, a dry run supports only one cluster")
                 .with_hint("pass --cluster NAME"));
         }
 
-        let names = self.names(global, server)?;
+        let names = self.names(global)?;
         let mut exit = Exit::Done;
         for name in &names {
             print_text(&format!("{}:\n", treekeeper_model::printable(name)))?;
@@ -122,7 +120,7 @@ impl FleetSelectionArgs {
             // The hints of each answer name its cluster; the previous options are restored afterwards.
             let others = hints::reader();
             hints::add(|reader| reader.add(Scope::Cluster, "--cluster", one.cluster()));
-            let shown = show(&one, server, query, global.view()).inspect_err(say::problem);
+            let shown = show(&one, &self.server, query, global.view()).inspect_err(say::problem);
             hints::add(|reader| *reader = others);
             if exit == Exit::Done {
                 exit = shown.unwrap_or(Exit::Error);
@@ -150,8 +148,8 @@ impl FleetSelectionArgs {
         Ok(is_set)
     }
 
-    fn names(&self, global: &Global, server: &ServerArgs) -> Result<Vec<String>, Problem> {
-        let Some(daemon) = server.daemon(global)? else {
+    fn names(&self, global: &Global) -> Result<Vec<String>, Problem> {
+        let Some(daemon) = self.server.daemon(global)? else {
             let settings = global.fleet()?;
             let stage = self
                 .stage

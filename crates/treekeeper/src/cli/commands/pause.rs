@@ -9,10 +9,8 @@ use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd};
 use treekeeper_sync::operation::Timestamp;
 
-use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
-use crate::cli::server::ServerArgs;
-use crate::cli::several::FleetSelectionArgs;
+use crate::cli::several::FleetActionArgs;
 
 const EXAMPLES: &str = "Examples:
   # Pause host deploys until you resume
@@ -47,11 +45,7 @@ pub struct PauseArgs {
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     #[command(flatten)]
-    clusters: FleetSelectionArgs,
-    #[command(flatten)]
-    action: ActionArgs,
-    #[command(flatten)]
-    server: ServerArgs,
+    fleet: FleetActionArgs,
 }
 
 /// Pauses host deploys, automatic syncs or self-healing.
@@ -69,12 +63,7 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
                 .with_hint("add --sync or --heal; a pause of host deploys does not expire"));
         }
     };
-    options.clusters.run(
-        global,
-        &options.action,
-        &options.server,
-        Action::Pause(PauseBody(hold)),
-    )
+    options.fleet.run(global, Action::Pause(PauseBody(hold)))
 }
 
 /// Parses `--until`. A time in the past is more likely a mistake than a request to end a pause.

@@ -7,10 +7,8 @@ use treekeeper_model::pauses::Hold;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, PauseBody, PauseEnd, ResumeBody};
 
-use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
-use crate::cli::server::ServerArgs;
-use crate::cli::several::FleetSelectionArgs;
+use crate::cli::several::FleetActionArgs;
 
 /// End a stop or a pause
 #[derive(Debug, Args)]
@@ -31,11 +29,7 @@ pub struct ResumeArgs {
     #[arg(long, value_name = "PATH", num_args = 0..=1, conflicts_with = "version")]
     heal: Option<Option<String>>,
     #[command(flatten)]
-    clusters: FleetSelectionArgs,
-    #[command(flatten)]
-    action: ActionArgs,
-    #[command(flatten)]
-    server: ServerArgs,
+    fleet: FleetActionArgs,
 }
 
 /// Ends a stop or a pause, and reports the outcome.
@@ -53,7 +47,5 @@ pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
             pause_only: options.hosts,
         }),
     };
-    options
-        .clusters
-        .run(global, &options.action, &options.server, action)
+    options.fleet.run(global, action)
 }

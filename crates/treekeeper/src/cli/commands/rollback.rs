@@ -7,13 +7,11 @@ use treekeeper_report::hint::Scope;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, Deployer, RollbackBody};
 
-use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::hints;
 use crate::cli::in_clone::{self, Purpose};
 use crate::cli::overrides::{OverrideArgs, TakesOverrides};
-use crate::cli::server::ServerArgs;
-use crate::cli::several::FleetSelectionArgs;
+use crate::cli::several::FleetActionArgs;
 
 const EXAMPLES: &str = "Examples:
   # Preview a rollback by one deployment
@@ -44,11 +42,7 @@ pub struct RollbackArgs {
     #[command(flatten)]
     flags: OverrideArgs<RollbackArgs>,
     #[command(flatten)]
-    clusters: FleetSelectionArgs,
-    #[command(flatten)]
-    action: ActionArgs,
-    #[command(flatten)]
-    server: ServerArgs,
+    fleet: FleetActionArgs,
 }
 
 impl TakesOverrides for RollbackArgs {
@@ -58,16 +52,27 @@ impl TakesOverrides for RollbackArgs {
 /// Goes back to a commit and pins the cluster there.
 pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     // A hint that suggests another `rollback` repeats the user's `--reason`.
-    hints::add(|reader| reader.add(Scope::Rollback, "--reason", options.action.why.reason.as_ref()));
+    hints::add(|reader| {
+        reader.add(
+            Scope::Rollback,
+            "--reason",
+            options.fleet.action.why.reason.as_ref(),
+        )
+    });
 
     let purpose = if options.dry_run {
         Purpose::PlanOfRollback
     } else {
         Purpose::Rollback
     };
-    let clusters = options.clusters.scope();
-    let completed =
-        in_clone::with_revision(global, &options.server, clusters, purpose, Some(&options.target))?;
+    let clusters = options.fleet.scope();
+    let completed = in_clone::with_revision(
+        global,
+        &options.fleet.server,
+        clusters,
+        purpose,
+        Some(&options.target),
+    )?;
     let global = &completed.global;
     let target = completed.revision.unwrap_or_else(|| options.target.clone());
     let rollback = RollbackBody::new(target, options.flags.overrides.clone());
@@ -77,15 +82,8 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
             overrides: rollback.overrides(),
             target: rollback.target,
         };
-        return options
-            .clusters
-            .show(global, &options.server, &Query::Plan(preview));
+        return options.fleet.show(global, &Query::Plan(preview));
     }
 
-    options.clusters.run(
-        global,
-        &options.action,
-        &options.server,
-        Action::Rollback(rollback),
-    )
+    options.fleet.run(global, Action::Rollback(rollback))
 }

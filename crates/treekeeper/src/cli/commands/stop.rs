@@ -5,10 +5,8 @@ use treekeeper_model::Problem;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 
-use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
-use crate::cli::server::ServerArgs;
-use crate::cli::several::FleetSelectionArgs;
+use crate::cli::several::FleetActionArgs;
 
 /// Block all syncs and host deploys (ALL STOP)
 ///
@@ -19,16 +17,10 @@ use crate::cli::several::FleetSelectionArgs;
 #[derive(Debug, Args)]
 pub struct StopArgs {
     #[command(flatten)]
-    clusters: FleetSelectionArgs,
-    #[command(flatten)]
-    action: ActionArgs,
-    #[command(flatten)]
-    server: ServerArgs,
+    fleet: FleetActionArgs,
 }
 
 /// Raises ALL STOP.
 pub fn run(global: &Global, options: &StopArgs) -> Result<Exit, Problem> {
-    options
-        .clusters
-        .run(global, &options.action, &options.server, Action::Stop)
+    options.fleet.run(global, Action::Stop)
 }

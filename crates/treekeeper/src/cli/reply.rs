@@ -9,9 +9,12 @@ use treekeeper_report::diagnostics::{self, DiagnosticReport};
 use treekeeper_report::reply::{Messages, Reply};
 use treekeeper_secrets::SecretNames;
 use treekeeper_status::outcome::OutcomeWord;
+use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::remedies::{Command, sentences};
 use treekeeper_treefile::Diagnostic;
 
+use super::global::Global;
+use super::say;
 use super::stdout::{print_bytes, print_json};
 
 /// Prints the reply of a command that succeeded.
@@ -36,14 +39,23 @@ pub(crate) struct Invalid {
     diagnostics: Vec<DiagnosticReport>,
 }
 
-/// Prints the reply for invalid tree files.
+/// Prints the errors of invalid tree files, whose count is followed by `then`, and the reply if `--json` asks for it.
 ///
 /// # Errors
 /// A stream that cannot be written to.
-pub fn print_invalid(found: &[Diagnostic], secrets: &SecretNames) -> Result<(), Problem> {
-    let codes = found.iter().map(|diagnostic| diagnostic.code).collect();
-    let diagnostics = diagnostics::reports(found, secrets);
-    print_json(&Reply::new(OutcomeWord::Invalid, codes, Invalid { diagnostics }))
+pub fn print_invalid(
+    global: &Global,
+    found: &[Diagnostic],
+    secrets: &SecretNames,
+    then: &str,
+) -> Result<Exit, Problem> {
+    say::lines(&diagnostics::lines(found, secrets, then));
+    if global.json {
+        let codes = found.iter().map(|diagnostic| diagnostic.code).collect();
+        let diagnostics = diagnostics::reports(found, secrets);
+        print_json(&Reply::new(OutcomeWord::Invalid, codes, Invalid { diagnostics }))?;
+    }
+    Ok(Exit::Error)
 }
 
 /// Text for another program, such as a shell.

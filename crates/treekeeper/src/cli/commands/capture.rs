@@ -16,17 +16,15 @@ use treekeeper_model::remedy::Retry;
 use treekeeper_model::{Problem, SecretPaths, ZnodePath, counted};
 use treekeeper_plan::Change;
 use treekeeper_report::capture::CaptureReport;
-use treekeeper_report::diagnostics;
+use treekeeper_report::diagnostics::NOTHING_WRITTEN;
 use treekeeper_report::line::Line;
 use treekeeper_report::reply::Reply;
-use treekeeper_secrets::SecretNames;
 use treekeeper_session::short_lived::on_session;
 use treekeeper_status::drift::{Compared, Drift};
 use treekeeper_status::outcome::OutcomeWord;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::operation::{OVERTAKEN, Outcome};
 use treekeeper_sync::remedies::Command;
-use treekeeper_treefile::Diagnostic;
 
 use crate::cli::global::Global;
 use crate::cli::in_clone::{self, Clusters, Purpose};
@@ -195,7 +193,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             report.ignored = Vec::from_iter(ignored);
             print(global, &report)
         }
-        Err(found) => print_invalid(global, &found, settings.secret_names()),
+        Err(found) => reply::print_invalid(global, &found, settings.secret_names(), NOTHING_WRITTEN),
     }
 }
 
@@ -236,18 +234,6 @@ fn warn_of_missing_commit(top: &std::path::Path, commit: &str) {
              the right repository"
         ))]);
     }
-}
-
-fn print_invalid(global: &Global, found: &[Diagnostic], secret_names: &SecretNames) -> Result<Exit, Problem> {
-    if global.json {
-        reply::print_invalid(found, secret_names)?;
-    }
-    say::lines(&diagnostics::lines(
-        found,
-        secret_names,
-        diagnostics::NOTHING_WRITTEN,
-    ));
-    Ok(Exit::Error)
 }
 
 /// Prints the report of a capture, and returns the exit code.

@@ -3,7 +3,7 @@
 //! The server loses all data when it exits and has no access control, so it listens only on this machine by default.
 
 use std::net::{SocketAddr, ToSocketAddrs};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use memkeeper::database::{
@@ -14,10 +14,8 @@ use memkeeper::{Exposure, Server, ServerOptions};
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::authoring::validate::TreeFiles;
-use treekeeper_app::settings::Settings;
 use treekeeper_git as git;
 use treekeeper_model::{DesiredTree, Problem, printable, quoted};
-use treekeeper_report::diagnostics;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
@@ -79,13 +77,6 @@ impl DialectArg {
     }
 }
 
-/// The initial state of a server.
-struct Seed {
-    database: Database,
-    /// A message that summarizes the import.
-    summary: Option<String>,
-}
-
 /// The reply that announces that the server accepts connections.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct Ready<'a> {
@@ -101,61 +92,42 @@ pub fn run(global: &Global, options: &DevServerArgs) -> Result<Exit, Problem> {
         ))
         .with_hint("listen on 127.0.0.1, or add --allow-remote on a trusted network"));
     }
-    let seed = match &options.import {
-        Some(directory) => match read(
-            global,
-            &global.settings_without_cluster()?,
-            directory,
-            options.dialect,
-        )? {
-            Some(seed) => seed,
-            None => return Ok(Exit::Error),
-        },
-        None => Seed {
-            database: Database::new(options.dialect.options()),
-            summary: None,
-        },
-    };
-    serve(listen, seed, global)
-}
 
-/// Reads the tree files of a directory into a database; if they have errors, prints them and returns None.
-fn read(
-    global: &Global,
-    settings: &Settings,
-    directory: &Path,
-    dialect: DialectArg,
-) -> Result<Option<Seed>, Problem> {
-    let files = TreeFiles::read(
-        &[directory.to_owned()],
-        &git::ReadLimits::default(),
-        &settings.rules(),
-    )?;
+    let mut database = Database::new(options.dialect.options());
+    let Some(directory) = &options.import else {
+        return serve(listen, database, None, global);
+    };
+
     // Validate the files and build the desired tree, as `validate` does.
-    let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
+    let settings = global.settings_without_cluster()?;
+    let rules = settings.rules();
+    let files = TreeFiles::read(
+        std::slice::from_ref(directory),
+        &git::ReadLimits::default(),
+        &rules,
+    )?;
+    let verdict = files.judge(&rules, &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
     let tree = match &verdict.desired {
         Some(tree) if found.is_empty() => tree,
-        _ => {
-            say::lines(&diagnostics::lines(found, secrets, "; no server was started"));
-            if global.json {
-                reply::print_invalid(found, secrets)?;
-            }
-            return Ok(None);
-        }
+        _ => return reply::print_invalid(global, found, secrets, "; no server was started"),
     };
 
-    let mut database = Database::new(dialect.options());
     import(&mut database, tree, now())?;
-    Ok(Some(Seed {
-        database,
-        summary: Some(format!("Imported {}.", verdict.report(secrets).contents())),
-    }))
+    let summary = format!("Imported {}.", verdict.report(secrets).contents());
+    // The files are not needed while the server runs.
+    drop((verdict, files));
+    serve(listen, database, Some(summary), global)
 }
 
 /// Serves the seeded database until a signal arrives.
-fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Problem> {
+fn serve(
+    listen: SocketAddr,
+    database: Database,
+    summary: Option<String>,
+    global: &Global,
+) -> Result<Exit, Problem> {
     // Handle signals first: a script that waits for the line below may send one at once.
     let interrupts = Interrupts::listen()?;
     let options = ServerOptions {
@@ -165,12 +137,12 @@ fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Proble
         frame_bytes_max: request_limit(global),
         ..ServerOptions::default()
     };
-    let mut server = Server::start_with(seed.database, options).map_err(|error| {
+    let mut server = Server::start_with(database, options).map_err(|error| {
         Problem::error(format!("cannot listen on {listen}: {error}"))
             .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
     })?;
 
-    if let Some(summary) = seed.summary
+    if let Some(summary) = summary
         && !global.quiet
     {
         say::say(&summary);

@@ -6,7 +6,7 @@ use clap::Args;
 use treekeeper_app::authoring::edit::{ImportRequest, ImportedTree, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
 use treekeeper_model::Problem;
-use treekeeper_report::diagnostics::{self, NOTHING_WRITTEN};
+use treekeeper_report::diagnostics::NOTHING_WRITTEN;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::edit::edit;
@@ -51,14 +51,7 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
     let rules = rules_for(&source, settings.rules(), &settings.read_limits())?;
     let ImportedTree { graft, skipped } = match graft(source, &base, &rules) {
         Ok(tree) => tree,
-        Err(found) => {
-            let secrets = settings.secret_names();
-            say::lines(&diagnostics::lines(&found, secrets, NOTHING_WRITTEN));
-            if global.json {
-                reply::print_invalid(&found, secrets)?;
-            }
-            return Ok(Exit::Error);
-        }
+        Err(found) => return reply::print_invalid(global, &found, settings.secret_names(), NOTHING_WRITTEN),
     };
 
     if !skipped.is_empty() {

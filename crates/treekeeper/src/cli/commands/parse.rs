@@ -6,14 +6,13 @@ use std::sync::Arc;
 use clap::Args;
 use treekeeper_app::files::source_file::{rules_for, source_file};
 use treekeeper_model::Problem;
-use treekeeper_report::diagnostics;
 use treekeeper_report::reply::{Nothing, Reply};
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_treefile as treefile;
 
 use crate::cli::global::Global;
+use crate::cli::reply;
 use crate::cli::stdout::print_bytes;
-use crate::cli::{reply, say};
 
 /// Print a tree file as JSON
 #[derive(Debug, Args)]
@@ -29,11 +28,7 @@ pub fn run(global: &Global, options: &ParseArgs) -> Result<Exit, Problem> {
     let rules = rules_for(&source, settings.rules(), &settings.read_limits())?;
     let (tree, found) = treefile::parse_with(Arc::new(source), &rules.parse_limits, &rules.files);
     if !found.is_empty() {
-        say::lines(&diagnostics::lines(&found, settings.secret_names(), ""));
-        if global.json {
-            reply::print_invalid(&found, settings.secret_names())?;
-        }
-        return Ok(Exit::Error);
+        return reply::print_invalid(global, &found, settings.secret_names(), "");
     }
     let json = treefile::to_json(&tree);
     if global.json {

@@ -25,6 +25,18 @@ pub fn print_ok(body: impl Serialize) -> Result<(), Problem> {
     print_json(&Reply::ok(body))
 }
 
+/// Prints the reply of a command that succeeded if `--json` asks for it, and otherwise its text.
+///
+/// # Errors
+/// A stream that cannot be written to.
+pub fn print_either(global: &Global, body: impl Serialize, text: &str) -> Result<(), Problem> {
+    if global.json {
+        print_ok(body)
+    } else {
+        print_bytes(text.as_bytes())
+    }
+}
+
 /// Prints a reply with one more field, whose value is JSON already.
 ///
 /// # Errors

@@ -12,7 +12,7 @@ use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
-use crate::cli::stdout::{print_bytes, print_folded};
+use crate::cli::stdout::print_folded;
 use crate::cli::{reply, say};
 
 /// Find open znodes and exposed secrets, or harden the cluster
@@ -124,11 +124,7 @@ fn audit(global: &Global, path: &str) -> Result<Exit, Problem> {
             .exposure(session, &connection, settings.secret_names())
             .await
     }))?;
-    if global.json {
-        reply::print_ok(&exposure)?;
-    } else {
-        print_bytes(exposure.text().as_bytes())?;
-    }
+    reply::print_either(global, &exposure, &exposure.text())?;
     Ok(if exposure.is_clean() {
         Exit::Done
     } else {

@@ -20,7 +20,6 @@ use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 
 /// Run an in-memory ZooKeeper for development and CI
@@ -148,13 +147,9 @@ fn serve(
         say::say(&summary);
     }
     let address = server.address().to_string();
-    if global.json {
-        reply::print_ok(Ready { address: &address })?
-    } else {
-        let line =
-            format!("memkeeper serves at {address} (development and tests only: everything is in memory)\n");
-        print_bytes(line.as_bytes())?;
-    }
+    let line =
+        format!("memkeeper serves at {address} (development and tests only: everything is in memory)\n");
+    reply::print_either(global, Ready { address: &address }, &line)?;
 
     interrupts.wait();
     server.stop();

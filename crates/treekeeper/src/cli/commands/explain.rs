@@ -10,7 +10,7 @@ use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::fold;
 use crate::cli::global::Global;
-use crate::cli::reply::print_ok;
+use crate::cli::reply::{print_either, print_ok};
 use crate::cli::stdout::print_bytes;
 
 const EXAMPLES: &str = "Examples:
@@ -37,16 +37,14 @@ pub struct ExplainArgs {
 /// Prints one entry, or the list.
 pub fn run(global: &Global, options: &ExplainArgs) -> Result<Exit, Problem> {
     if options.code.is_empty() {
-        list(global.json)?;
+        let entries = explain::entries();
+        let text = page::list(&entries);
+        print_either(global, Catalogue { entries }, &text)?;
         return Ok(Exit::Done);
     }
     let wanted = options.code.join(" ");
     if let Some(exit) = explain::exit(&wanted) {
-        if global.json {
-            print_ok(ExitPage::of(exit))?
-        } else {
-            print_bytes(page::exit(exit).as_bytes())?
-        }
+        print_either(global, ExitPage::of(exit), &page::exit(exit))?;
         return Ok(Exit::Done);
     }
     let entry = explain::find(&wanted).ok_or_else(|| unknown(&wanted))?;
@@ -62,15 +60,6 @@ fn print_page(text: &str) -> Result<(), Problem> {
     match fold::columns_of(&std::io::stdout()) {
         Some(columns) => print_bytes(fold::fold_paragraphs(text, columns).as_bytes()),
         None => print_bytes(text.as_bytes()),
-    }
-}
-
-fn list(json: bool) -> Result<(), Problem> {
-    let entries = explain::entries();
-    if json {
-        print_ok(Catalogue { entries })
-    } else {
-        print_bytes(page::list(&entries).as_bytes())
     }
 }
 

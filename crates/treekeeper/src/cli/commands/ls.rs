@@ -12,7 +12,6 @@ use treekeeper_status::outcome::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;
-use crate::cli::stdout::print_bytes;
 
 /// List the children of a znode
 #[derive(Debug, Args)]
@@ -38,17 +37,14 @@ pub fn run(global: &Global, options: &ListArgs) -> Result<Exit, Problem> {
     let names = block_on(on_session(&connection, async |session| {
         children(session, &path).await
     }))?;
-    if global.json {
-        reply::print_ok(Listing {
-            path: path.as_str(),
-            children: &names,
-        })?;
-    } else {
-        let lines: String = names
-            .iter()
-            .map(|name| printable(name).into_owned() + "\n")
-            .collect();
-        print_bytes(lines.as_bytes())?;
-    }
+    let listing = Listing {
+        path: path.as_str(),
+        children: &names,
+    };
+    let lines: String = names
+        .iter()
+        .map(|name| printable(name).into_owned() + "\n")
+        .collect();
+    reply::print_either(global, listing, &lines)?;
     Ok(Exit::Done)
 }

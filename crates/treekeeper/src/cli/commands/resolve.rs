@@ -10,9 +10,8 @@ use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
 use crate::cli::global::Global;
-use crate::cli::reply::print_ok;
+use crate::cli::reply::print_either;
 use crate::cli::runtime::block_on;
-use crate::cli::stdout::print_bytes;
 
 /// Resolve a symbolic link and print the target path
 #[derive(Debug, Args)]
@@ -37,10 +36,6 @@ pub fn run(global: &Global, options: &ResolveArgs) -> Result<Exit, Problem> {
         resolve(session, path).await
     }))?;
     let path = node.as_str();
-    if global.json {
-        print_ok(RealPath { path })?
-    } else {
-        print_bytes(format!("{}\n", printable(path)).as_bytes())?
-    }
+    print_either(global, RealPath { path }, &format!("{}\n", printable(path)))?;
     Ok(Exit::Done)
 }

@@ -181,6 +181,17 @@ impl Global {
         Settings::read_any(&self.overrides())
     }
 
+    /// Returns this machine's settings for a command with `--server`, whose `--cluster` names one of the daemon's.
+    ///
+    /// # Errors
+    /// A configuration that cannot be read.
+    pub fn client_settings(&self) -> Result<Settings, Problem> {
+        Settings::read_any(&Overrides {
+            cluster: None,
+            ..self.overrides()
+        })
+    }
+
     /// Reads the configuration of all clusters.
     ///
     /// # Errors

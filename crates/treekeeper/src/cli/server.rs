@@ -67,11 +67,7 @@ impl ServerArgs {
         match &self.server {
             Some(url) => self.at(url, global),
             None => {
-                let mut settings = Global {
-                    cluster: None,
-                    ..global.clone()
-                }
-                .settings_without_cluster()?;
+                let mut settings = global.client_settings()?;
                 self.at(&local_url(settings.serve_keys()), global)
             }
         }
@@ -92,13 +88,7 @@ impl ServerArgs {
                 None => Authorities::System,
             },
             cluster: global.cluster().map(str::to_owned),
-            // The cluster is one of the daemon's, not of this machine's configuration.
-            allow_plaintext: Global {
-                cluster: None,
-                ..global.clone()
-            }
-            .settings_without_cluster()?
-            .allows_plaintext(),
+            allow_plaintext: global.client_settings()?.allows_plaintext(),
             on_role: |role| hints::add(|reader| reader.set_role(role)),
         })?;
 
@@ -140,7 +130,7 @@ fn local_url(keys: &ServeKeys) -> String {
 
 /// A client of a daemon, with the options for printing its responses.
 pub struct Daemon {
-    remote: DaemonClient,
+    pub remote: DaemonClient,
     is_json: bool,
     is_quiet: bool,
 }
@@ -230,11 +220,6 @@ impl Daemon {
         parsed(until_interrupted(self.remote.read_with(name, parameters))?)
     }
 
-    /// Returns the client.
-    pub fn remote(&self) -> &DaemonClient {
-        &self.remote
-    }
-
     /// Prints the outcome of an action, as the local command would, and returns its exit code.
     ///
     /// # Errors
@@ -269,13 +254,7 @@ pub fn print_action(entry: &AuditEntry, is_json: bool, is_quiet: bool) -> Result
 
 fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
     block_on(async |cancel| {
-        cancel
-            .run_until_cancelled(request)
-            .await
-            .unwrap_or_else(|| Err(interrupted()))
+        let answer = cancel.run_until_cancelled(request).await;
+        answer.ok_or_else(|| Problem::unknown("interrupted before the daemon responded"))?
     })
-}
-
-fn interrupted() -> Problem {
-    Problem::unknown("interrupted before the daemon responded")
 }

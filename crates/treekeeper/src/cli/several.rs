@@ -74,7 +74,7 @@ impl FleetActionArgs {
         let report = match self.server.daemon(global)? {
             Some(daemon) => block_on(async |cancel| {
                 let submitted =
-                    cancel.run_until_cancelled(daemon.remote().submit_to_several(&request, stage, waits));
+                    cancel.run_until_cancelled(daemon.remote.submit_to_several(&request, stage, waits));
                 submitted
                     .await
                     .unwrap_or_else(|| Err(Problem::unknown("interrupted; the action may still run")))

@@ -180,7 +180,7 @@ impl WaitArgs {
             commit,
             timeout: self.wait_timeout.unwrap_or(REMOTE_TIMEOUT),
         };
-        let mut ended = block_on(async |cancel| Ok(wait.remotely(daemon.remote(), &cancel).await))?;
+        let mut ended = block_on(async |cancel| Ok(wait.remotely(&daemon.remote, &cancel).await))?;
         if has_failed {
             ended = recovery(ended);
         }

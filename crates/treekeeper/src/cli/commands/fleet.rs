@@ -102,7 +102,7 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
     let read_progress = async |revision: &str, cancel: &CancellationToken| match &source {
         Ok(daemon) => {
             let parameters = [("revision", revision)];
-            let answer = cancel.run_until_cancelled(daemon.remote().read_with("fleet/commit", &parameters));
+            let answer = cancel.run_until_cancelled(daemon.remote.read_with("fleet/commit", &parameters));
             parsed(answer.await.ok_or_else(|| Problem::error("interrupted"))??)
         }
         Err(settings) => fleet::progress(settings, revision, cancel).await,

@@ -98,15 +98,7 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
             let hosts = daemon
                 .report("status", &[])
                 .and_then(|it: Published| it.hosts().map_err(Problem::error));
-            (
-                // `--cluster` names one of the daemon's clusters, not one in this machine's configuration.
-                Global {
-                    cluster: None,
-                    ..global.clone()
-                }
-                .settings_without_cluster()?,
-                hosts,
-            )
+            (global.client_settings()?, hosts)
         }
         None => {
             let settings = global.settings()?;

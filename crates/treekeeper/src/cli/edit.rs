@@ -1,6 +1,6 @@
 //! The code that `import`, `set` and `ln` share to run an edit and report its outcome.
 
-use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
+use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host};
 use treekeeper_app::service::ClusterService;
 use treekeeper_app::settings::Settings;
 use treekeeper_engine::Job;
@@ -45,21 +45,6 @@ pub fn change(
             edit(global, service, job)
         }
     }
-}
-
-/// Replaces the data of a znode, and reports the outcome.
-pub fn replace(
-    global: &Global,
-    settings: &Settings,
-    connection: SessionOptions,
-    path: ZnodePath,
-    data: Vec<u8>,
-    flags: EditArgs,
-) -> Result<Exit, Problem> {
-    let hosts = connection.hosts.clone().unwrap_or_default();
-    let service = flags.service(settings)?;
-    let job = set_raw(service.syncer()?, path, data, &hosts)?;
-    edit(global, service, job)
 }
 
 /// Runs an edit, reports the outcome, and returns the exit code; a dry run shows its plan.

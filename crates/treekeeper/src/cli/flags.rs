@@ -21,32 +21,12 @@ pub struct OnDriftArgs {
     pub asked: Option<OnDrift>,
 }
 
-/// `--lock-wait`, which every command that takes the lock has.
-#[derive(Clone, Copy, Debug, Default, Args)]
-pub struct LockWait {
-    /// Wait up to this long for the lock, such as 30s or 5min
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
-    lock_wait: Option<Duration>,
-}
-
-impl LockWait {
-    /// Returns the requested wait in milliseconds, the unit of the daemon's API.
-    pub fn milliseconds(self) -> Option<u64> {
-        self.lock_wait
-            .map(|wait| u64::try_from(wait.as_millis()).unwrap_or(u64::MAX))
-    }
-
-    /// Returns the requested wait, if any.
-    pub fn duration(self) -> Option<Duration> {
-        self.lock_wait
-    }
-}
-
 /// The flags of the commands that write znodes without git.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct EditArgs {
-    #[command(flatten)]
-    pub lock_wait: LockWait,
+    /// Wait up to this long for the lock, such as 30s or 5min
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
+    pub lock_wait: Option<Duration>,
     /// Overwrite data without backing it up
     #[arg(long)]
     pub no_backup: bool,
@@ -55,7 +35,7 @@ pub struct EditArgs {
 impl EditArgs {
     /// Returns the service with these flags.
     pub fn service(self, settings: &Settings) -> Result<ClusterService, Problem> {
-        let service = ClusterService::new(settings)?.waiting(self.lock_wait.duration());
+        let service = ClusterService::new(settings)?.waiting(self.lock_wait);
         Ok(service.declining_backups(self.no_backup))
     }
 }

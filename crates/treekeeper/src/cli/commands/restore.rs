@@ -50,7 +50,8 @@ pub struct RestoreArgs {
 /// Restores a backup, or a part of it.
 pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
     let number = options.number;
-    let lock_wait_ms = options.flags.lock_wait.milliseconds();
+    let lock_wait = options.flags.lock_wait;
+    let lock_wait_ms = lock_wait.map(|wait| u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
     let no_backup = options.flags.no_backup;
     let paths = options
         .paths

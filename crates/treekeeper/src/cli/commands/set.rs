@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_app::authoring::edit::{settable, setting};
+use treekeeper_app::authoring::edit::{set_raw, settable, setting};
 use treekeeper_app::inspect::resolve;
 use treekeeper_config::file_error::FileError;
 use treekeeper_config::text_file::read_at_most;
@@ -13,7 +13,7 @@ use treekeeper_model::Problem;
 use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
 
-use crate::cli::edit::{change, replace};
+use crate::cli::edit::{change, edit};
 use crate::cli::flags::EditArgs;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
@@ -44,7 +44,14 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
         let path = block_on(on_session(&connection, async |session| {
             resolve(session, absolute(&options.path)?).await
         }))?;
-        return replace(global, &settings, connection, path, data, options.flags);
+        let service = options.flags.service(&settings)?;
+        let job = set_raw(
+            service.syncer()?,
+            path,
+            data,
+            &connection.hosts.unwrap_or_default(),
+        )?;
+        return edit(global, service, job);
     }
     let changes = options
         .properties

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use treekeeper_config::file_error::FileError;
 use treekeeper_engine as engine;
 use treekeeper_git::{self as git, SETTINGS_FILE, Snapshot};
-use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_treefile::named_files;
 
@@ -37,11 +36,10 @@ impl Worktree {
 
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if !has_files(&settings.meaning().path, &absolute) {
-            let problem = Problem::error(format!(
+            let problem = Problem::configuration(format!(
                 "{} has no {SETTINGS_FILE} and no tree files",
                 shown(&layers[0])
             ))
-            .with_code(Code::CONFIGURATION)
             .with_hint(
                 "run the command in a clone of the repository, or create a repository with `treekeeper init`",
             );

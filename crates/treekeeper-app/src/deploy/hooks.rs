@@ -7,7 +7,6 @@ use std::time::Duration;
 use treekeeper_config::HookKeys;
 use treekeeper_config::duration::duration;
 use treekeeper_engine as engine;
-use treekeeper_model::code::Code;
 use treekeeper_model::{Problem, printable};
 use treekeeper_sync::operation::Hook;
 
@@ -49,7 +48,7 @@ pub(crate) fn after_sync(
 fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook, Problem> {
     let wrong = |message: &str| {
         let message = format!("the machine configuration: [[{section}]]: {}", printable(message));
-        Problem::error(message).with_code(Code::CONFIGURATION)
+        Problem::configuration(message)
     };
 
     let paths = if keys.paths.is_empty() {

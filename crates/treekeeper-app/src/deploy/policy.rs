@@ -10,7 +10,6 @@ use treekeeper_model::acl::Acl;
 use treekeeper_model::acl_rules::AclPolicy;
 use treekeeper_model::backup::BACKUP_BYTES_MAX;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::safeguards::Safeguard;
 use treekeeper_model::{
@@ -100,8 +99,7 @@ impl SyncPolicy {
             },
             allowed_roots: roots("allow in [roots]", &config.roots.allow)?,
             protect: engine::globs(&config.delete.protect).map_err(|message| {
-                Problem::error(format!("the machine configuration: {}", printable(&message)))
-                    .with_code(Code::CONFIGURATION)
+                Problem::configuration(format!("the machine configuration: {}", printable(&message)))
             })?,
             batch_limits: batch_limits(&config.limits, wire),
             overrides: Overrides {
@@ -266,18 +264,15 @@ pub(crate) fn ownership(keys: &OwnershipKeys) -> Result<Ownership, Problem> {
     let rules =
         Ownership::check_size(keys.ignore.len() + keys.create_only.len()).and_then(|()| rules.collect());
     rules.map(Ownership::new).map_err(|message| {
-        Problem::error(format!("the machine configuration: {}", printable(&message)))
-            .with_code(Code::CONFIGURATION)
+        Problem::configuration(format!("the machine configuration: {}", printable(&message)))
     })
 }
 
 /// Returns the managed roots that a key of the configuration lists.
 fn roots(key: &str, roots: &[String]) -> Result<Vec<ZnodePath>, Problem> {
     let root = |text: &String| {
-        managed_root(text).map_err(|problem| {
-            Problem::error(format!("the machine configuration: {key}: {problem}"))
-                .with_code(Code::CONFIGURATION)
-        })
+        managed_root(text)
+            .map_err(|problem| Problem::configuration(format!("the machine configuration: {key}: {problem}")))
     };
     roots.iter().map(root).collect()
 }

@@ -250,9 +250,9 @@ impl RecordedCluster {
         };
         let path = configured_path.as_ref().unwrap_or(&meaning.path);
         Overrides {
-            path: (!settings.sets_path()).then(|| path.clone()),
-            overlay: (!settings.sets_overlay()).then_some(meaning.overlay),
-            lock: (!settings.sets_lock()).then_some(*lock),
+            path: (!settings.has_path).then(|| path.clone()),
+            overlay: (!settings.has_overlay).then_some(meaning.overlay),
+            lock: (!settings.has_lock).then_some(*lock),
             mounts: meaning.mounts.clone(),
             ..Overrides::default()
         }
@@ -427,7 +427,7 @@ impl<'a> Candidates<'a> {
             None => match Vec::from_iter(clone.tree_directories()).as_slice() {
                 [] => false,
                 // The command reports that the configured layers have no files.
-                _ if settings.sets_path() => true,
+                _ if settings.has_path => true,
                 [only] => {
                     defaults.path = Some(only.clone());
                     true

@@ -69,11 +69,11 @@ pub struct Settings {
     /// Whether a file or the environment sets `allow_from_git`.
     has_allow_from_git: bool,
     /// Whether a flag, a file or the environment sets `git.path`.
-    has_path: bool,
+    pub(crate) has_path: bool,
     /// Whether one of them sets `overlay`.
-    has_overlay: bool,
+    pub(crate) has_overlay: bool,
     /// Whether one of them sets `lock`.
-    has_lock: bool,
+    pub(crate) has_lock: bool,
     /// Set if a clone supplies the URL.
     stand_in: Option<StandIn>,
 }
@@ -148,21 +148,6 @@ impl Settings {
         overrides.apply(&mut settings.config);
         settings.stand_in = overrides.stand_in.clone().or(settings.stand_in);
         settings
-    }
-
-    /// Returns whether the layers are configured.
-    pub(crate) fn sets_path(&self) -> bool {
-        self.has_path
-    }
-
-    /// Returns whether the overlay mode is configured.
-    pub(crate) fn sets_overlay(&self) -> bool {
-        self.has_overlay
-    }
-
-    /// Returns whether the lock style is configured.
-    pub(crate) fn sets_lock(&self) -> bool {
-        self.has_lock
     }
 
     /// Returns the name of the cluster's `[clusters.NAME]` section.

@@ -27,6 +27,7 @@ use super::schemas;
 use crate::files::first_mounts;
 
 /// Tree files, each named by the path that the user knows it by.
+#[derive(Default)]
 pub struct TreeFiles {
     files: Vec<Arc<SourceFile>>,
     /// The `treekeeper.toml` files, which a sync also reads, each with its directory relative to `directory`.
@@ -51,14 +52,8 @@ impl TreeFiles {
     /// its repository file nor `rules` has a mount.
     pub fn read(paths: &[PathBuf], limits: &ReadLimits, rules: &Rules) -> Result<TreeFiles, Problem> {
         let mut read = TreeFiles {
-            files: Vec::new(),
-            settings: Vec::new(),
-            unread: Vec::new(),
-            named_layers: Vec::new(),
-            directory: None,
-            layers: Layers::default(),
             limits: limits.clone(),
-            committed: Committed::default(),
+            ..TreeFiles::default()
         };
         match paths.iter().filter(|path| path.is_dir()).count() {
             0 => {

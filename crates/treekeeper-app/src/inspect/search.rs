@@ -49,9 +49,7 @@ pub(crate) async fn search(
     let pattern = Pattern::new(text);
     let mut report = SearchReport {
         text: printable(text).into_owned(),
-        searched: 0,
-        hits: Vec::new(),
-        has_more: false,
+        ..SearchReport::default()
     };
     for id in tree.walk().filter(|id| !tree.content(*id).is_unread()) {
         let path = tree.path(id);

@@ -12,7 +12,7 @@ use super::enforcement::Enforcement;
 use crate::output::table::table;
 
 /// The hardening of one cluster; safe to print.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct HardeningReport {
     /// The identities of the syncers, without the hashes of digests.
     pub syncers: Vec<String>,
@@ -104,12 +104,8 @@ impl HardeningReport {
             agents: labels(&hardening.agents),
             readers: labels(&hardening.readers),
             areas: areas.into_values().map(|(_, report)| report).collect(),
-            missing: Vec::new(),
             differing,
-            changed: None,
-            advice: Vec::new(),
-            lockout: None,
-            acls_enforced: None,
+            ..HardeningReport::default()
         }
     }
 

@@ -59,7 +59,7 @@ pub struct ChildReport {
 }
 
 /// The managed znodes whose path or properties contain a search text.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SearchReport {
     pub text: String,
     /// How many znodes were searched.

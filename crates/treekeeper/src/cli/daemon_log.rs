@@ -17,6 +17,7 @@ use treekeeper_sync::remedies::Command;
 use super::say;
 
 /// A printer of the daemon's notices that suppresses repetitions.
+#[derive(Default)]
 pub struct DaemonLog {
     quiet: bool,
     /// The version events of the current reconciliation, buffered until it has something to report.
@@ -36,11 +37,7 @@ impl DaemonLog {
     pub fn new(quiet: bool) -> DaemonLog {
         DaemonLog {
             quiet,
-            held_back: Vec::new(),
-            resynced: Vec::new(),
-            last_ending: Vec::new(),
-            last_errors: Vec::new(),
-            unfollowed: None,
+            ..DaemonLog::default()
         }
     }
 

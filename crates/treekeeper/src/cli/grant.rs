@@ -216,12 +216,8 @@ impl GrantArgs {
         } else {
             ("Promote", "to")
         };
-        say::say(&format!(
-            "{verb} {:.12} {preposition} stage {}? [y/N]",
-            self.commit, self.stage
-        ));
-        let answer = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-        if ["y", "yes"].contains(&&answer.trim().to_lowercase()[..]) {
+        let question = format!("{verb} {:.12} {preposition} stage {}?", self.commit, self.stage);
+        if say::is_confirmed(&question) {
             return Ok(());
         }
         Err(Problem::error("canceled; nothing was stored"))

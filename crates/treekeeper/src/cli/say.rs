@@ -174,3 +174,11 @@ pub fn hint(hint: impl Into<Phrase>) {
         lines.for_each(write);
     });
 }
+
+/// Asks a question, and returns whether the answer on standard input is yes.
+pub fn is_confirmed(question: &str) -> bool {
+    say(&format!("{question} [y/N]"));
+    let line = std::io::stdin().lines().next();
+    let answer = line.and_then(Result::ok).unwrap_or_default();
+    matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}

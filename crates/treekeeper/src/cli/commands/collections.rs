@@ -207,9 +207,7 @@ fn confirm(count: usize) -> Result<(), Problem> {
             "nothing was created: without a terminal, --create requires --yes",
         ));
     }
-    say::say(&format!("Create {}? [y/N]", counted(count, "collection")));
-    let answer = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    if !matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+    if !say::is_confirmed(&format!("Create {}?", counted(count, "collection"))) {
         return Err(Problem::error("canceled; nothing was created"));
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! Secrets in binary data, in which a name such as `pw=` occurs by chance.
 
+use super::leads::Leads;
 use super::shapes;
 
 /// How JKS, JCEKS, DER (as in PKCS #8 and #12), keytab and KeePass files begin.
@@ -63,7 +64,7 @@ pub(super) fn has_strong_pattern(data: &[u8]) -> bool {
     runs.filter(|run| run.len() >= TEXT_BYTES_MIN).any(|run| {
         let text = String::from_utf8_lossy(run);
         let mut found = Vec::new();
-        shapes::find(&text, &mut found);
+        shapes::find(&text, &Leads::of(&text), &mut found);
         let lowercase = text.to_ascii_lowercase();
         !found.is_empty()
             || [

@@ -1,6 +1,8 @@
 //! Recognizes files that sops, age and Ansible Vault have encrypted.
 
-use memchr::memmem;
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use strum::Display;
 
 /// The program that encrypted some data.
@@ -22,11 +24,15 @@ const MARKS: [(&str, Ciphertext); 4] = [
     ("$ANSIBLE_VAULT;1.", Ciphertext::AnsibleVault),
 ];
 
+/// Preparing a search costs more than searching a small file.
+static FINDERS: LazyLock<[(Finder<'static>, Ciphertext); 4]> =
+    LazyLock::new(|| MARKS.map(|(mark, program)| (Finder::new(mark), program)));
+
 impl Ciphertext {
     /// Returns the program that encrypted the data of a znode or a part of them, and where that part begins.
     pub fn find(data: &[u8]) -> Option<(Ciphertext, usize)> {
-        MARKS
+        FINDERS
             .iter()
-            .find_map(|(mark, program)| Some((*program, memmem::find(data, mark.as_bytes())?)))
+            .find_map(|(finder, program)| Some((*program, finder.find(data)?)))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::leads::Leads;
 use super::{SecretNames, keys};
 
 const ENTITIES: [(&str, char); 10] = [
@@ -44,7 +45,7 @@ pub(super) fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>
         place + before.last().map_or(0, |(_, dropped)| *dropped)
     };
     let mut in_plain = Vec::new();
-    keys::find(&plain, extra, &mut in_plain);
+    keys::find(&plain, &Leads::of(&plain), extra, &mut in_plain);
     found.extend(
         in_plain
             .into_iter()

@@ -17,7 +17,8 @@ use std::ops::Range;
 
 use super::credentials::{is_credential, may_name_credential};
 use super::harmless::is_harmless;
-use super::names::{is_configured, is_exempt, looks_secret, may_be_secret};
+use super::leads::Leads;
+use super::names::{is_configured, is_exempt, looks_secret};
 use crate::SecretNames;
 
 /// The maximum number of bytes of a key that are examined.
@@ -39,9 +40,9 @@ const QUERY_KEYS: [&str; 7] = [
 ];
 
 /// Adds the values in `text` whose keys look secret.
-pub(crate) fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
+pub(super) fn find(text: &str, leads: &Leads, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
     // Fast path for nearly every text.
-    if extra.names.is_empty() && !may_hold_keys(text.as_bytes()) {
+    if extra.names.is_empty() && !leads.has_key_part && !may_grant_access(text.as_bytes()) {
         return;
     }
 
@@ -90,14 +91,10 @@ pub(crate) fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>
     }
 }
 
-/// Returns whether a text may hold any key that looks secret by the built-in rules, an option that takes a password, or
-/// a signed URL.
-fn may_hold_keys(text: &[u8]) -> bool {
+/// Returns whether a text may hold an option that takes a password, or a signed URL.
+fn may_grant_access(text: &[u8]) -> bool {
     let is_query_key = |sign: usize| QUERY_KEYS.iter().any(|key| ends_in(&text[..sign], key));
-    may_be_secret(text)
-        || is_jaas(text)
-        || options::may_log_in(text)
-        || memchr::memchr_iter(b'=', text).any(is_query_key)
+    options::may_log_in(text) || memchr::memchr_iter(b'=', text).any(is_query_key)
 }
 
 fn is_jaas(text: &[u8]) -> bool {

@@ -14,6 +14,7 @@ pub mod first_release;
 mod harmless;
 mod keyed_hash;
 mod keys;
+mod leads;
 #[cfg(test)]
 mod lookalike_tests;
 mod masked;
@@ -46,6 +47,7 @@ pub use uncommittable::{is_secret_znode, secret_values};
 use treekeeper_model::{NodeData, Reason, Value, ZnodePath, decode};
 
 use self::credentials::is_credential;
+use self::leads::Leads;
 
 /// Shown in place of a secret.
 pub const MASK: &str = "•••";
@@ -111,8 +113,9 @@ pub fn is_secret_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> boo
 /// URLs, PEM blocks and tokens of well-known shapes.
 pub fn secrets_in(text: &str, extra: &SecretNames) -> Vec<Range<usize>> {
     let mut found = Vec::new();
-    shapes::find(text, &mut found);
-    keys::find(text, extra, &mut found);
+    let leads = Leads::of(text);
+    shapes::find(text, &leads, &mut found);
+    keys::find(text, &leads, extra, &mut found);
     escaped::find(text, extra, &mut found);
     if text.contains('\0') {
         found.extend(in_wide_text(text, extra));
@@ -156,12 +159,7 @@ pub fn bytes_without_secrets<'a>(
     extra: &SecretNames,
     substitute: impl Fn(&[u8]) -> String,
 ) -> Cow<'a, [u8]> {
-    // One character for each invalid byte keeps the offsets.
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().map(|_| '_'));
-    }
+    let text = std::str::from_utf8(bytes).map_or_else(|_| with_same_offsets(bytes).into(), Cow::Borrowed);
 
     // A byte order mark must not become part of the first key.
     let skipped = text.len() - text.trim_start_matches('_').len();
@@ -182,6 +180,16 @@ pub fn bytes_without_secrets<'a>(
     }
     out.extend(&bytes[end..]);
     Cow::Owned(out)
+}
+
+/// Returns bytes as a text that has one character for each invalid byte.
+fn with_same_offsets(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|_| '_'));
+    }
+    text
 }
 
 /// Sorts ranges, and merges those that touch or overlap.

@@ -1,6 +1,7 @@
 //! Recognizes the names of secrets in any spelling: `apiKey`, `API-KEY` and `api.key` are the same name.
 
 use crate::SecretNames;
+use crate::leads::Leads;
 
 /// A name is secret if its words, concatenated, contain one of these strings.
 const ANYWHERE: [&str; 11] = [
@@ -180,7 +181,7 @@ const BEFORE_KEY: [&str; 47] = [
 /// Returns whether `name` looks secret in any spelling: by the built-in rules, or because it contains a name of
 /// `extra`.
 pub fn looks_secret(name: &str, extra: &SecretNames) -> bool {
-    if extra.names.is_empty() && !may_be_secret(name.as_bytes()) {
+    if extra.names.is_empty() && !Leads::of(name).has_key_part {
         return false;
     }
     if is_exempt(name, extra) {
@@ -196,7 +197,7 @@ pub fn looks_secret(name: &str, extra: &SecretNames) -> bool {
 /// Returns whether a znode of this name is a directory of secrets: the name ends in a word for a secret, as `secrets`
 /// and `db-passwords` do and `token-service` does not.
 pub fn holds_secrets(name: &str, extra: &SecretNames) -> bool {
-    if extra.names.is_empty() && !may_be_secret(name.as_bytes()) {
+    if extra.names.is_empty() && !Leads::of(name).has_key_part {
         return false;
     }
     if is_exempt(name, extra) {
@@ -232,34 +233,6 @@ pub(super) fn is_exempt(name: &str, extra: &SecretNames) -> bool {
             && starts
                 .chain([0])
                 .any(|start| NameWords::new(&name[start..]).letters == listed)
-    })
-}
-
-/// Returns whether a name, or any name in a text, may look secret by the built-in rules. This quick filter rejects
-/// nearly all.
-pub(super) fn may_be_secret(name: &[u8]) -> bool {
-    name.iter().enumerate().any(|(place, byte)| {
-        let next = |ahead: usize| name.get(place + ahead).map_or(0, u8::to_ascii_lowercase);
-        match byte.to_ascii_lowercase() {
-            b'p' => matches!((next(1), next(2)), (b'a', b's') | (b'w', _) | (b's', b'k')),
-            b's' => matches!((next(1), next(2)), (b'e', b'c' | b'e') | (b'n', b'm')),
-            b'r' => (next(1), next(2), next(4)) == (b'e', b'c', b'v'),
-            b'a' => (next(1), next(2), next(3)) == (b'u', b't', b'h'),
-            b'e' => (next(1), next(2)) == (b'r', b'l'),
-            b'b' => (next(1), next(2), next(3)) == (b'e', b'a', b'r'),
-            // SQL sets a password with `IDENTIFIED BY`.
-            b'i' => (next(1), next(2), next(3)) == (b'd', b'e', b'n'),
-            b'd' => (next(1), next(2), next(3)) == (b'i', b'g', b'e'),
-            b'l' => (next(1), next(2), next(3), next(4)) == (b'o', b'g', b'i', b'n'),
-            // The section of Shiro's passwords.
-            b'[' => (next(1), next(2), next(3)) == (b'u', b's', b'e'),
-            b'm' => (next(1), next(2)) == (b'n', b'e'),
-            b't' => (next(1), next(2)) == (b'o', b'k'),
-            b'c' => (next(1), next(2)) == (b'r', b'e'),
-            b'k' => next(1) == b'e' && matches!(next(2), b'y' | b'n'),
-            b'j' => next(1) == b'w',
-            _ => false,
-        }
     })
 }
 

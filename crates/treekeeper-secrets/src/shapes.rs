@@ -6,6 +6,7 @@ use memchr::memmem::find as find_bytes;
 use memchr::{memchr_iter, memchr3};
 
 use super::harmless::{PUBLIC_LABELS, is_placeholder};
+use super::leads::Leads;
 
 /// The prefix of a PEM block.
 const PEM: &[u8] = b"-----BEGIN ";
@@ -96,29 +97,19 @@ const TOKENS: [(&str, usize); 76] = [
 /// The schemes of HTTP's `Authorization` header.
 const SCHEMES: [&str; 4] = ["Bearer ", "Basic ", "bearer ", "basic "];
 
-/// For each first byte of a token or a scheme, a bit for each second byte. This rules out most words at once.
-static STARTS: [u128; 128] = {
-    let mut starts = [0; 128];
-    let mut place = 0;
-    while place < TOKENS.len() + SCHEMES.len() {
-        let start = match place.checked_sub(TOKENS.len()) {
-            None => TOKENS[place].0.as_bytes(),
-            Some(scheme) => SCHEMES[scheme].as_bytes(),
-        };
-        starts[start[0] as usize] |= 1 << start[1];
-        place += 1;
-    }
-    starts
-};
+/// Returns the texts with which a token begins.
+pub(super) fn token_prefixes() -> impl Iterator<Item = &'static str> {
+    TOKENS.into_iter().map(|(prefix, _)| prefix).chain(SCHEMES)
+}
 
 /// Adds the ranges of the secrets in `text` to `found`.
-pub(crate) fn find(text: &str, found: &mut Vec<Range<usize>>) {
+pub(super) fn find(text: &str, leads: &Leads, found: &mut Vec<Range<usize>>) {
     // Most texts are short, and have neither the capitals that keys begin with nor an `@`.
     if memchr3(b'B', b'P', b'@', text.as_bytes()).is_some() {
         pem(text.as_bytes(), found);
         user_information(text, found);
     }
-    tokens(text, found);
+    tokens(text.as_bytes(), &leads.tokens, found);
     digest_users(text.as_bytes(), found);
 }
 
@@ -311,14 +302,9 @@ fn in_token(byte: u8) -> bool {
 }
 
 /// Finds words with a token prefix, and the credentials after `Bearer` and `Basic`.
-fn tokens(text: &str, found: &mut Vec<Range<usize>>) {
-    let bytes = text.as_bytes();
+fn tokens(bytes: &[u8], starts: &[usize], found: &mut Vec<Range<usize>>) {
     let mut end = 0;
-    for (at, pair) in bytes.windows(2).enumerate() {
-        let seconds = STARTS.get(usize::from(pair[0])).copied().unwrap_or(0);
-        if seconds.unbounded_shr(pair[1].into()) & 1 == 0 {
-            continue;
-        }
+    for &at in starts {
         let begins_word = at == 0 || (at > end && !bytes[at - 1].is_ascii_alphanumeric());
         if begins_word && let Some(range) = token(&bytes[at..]) {
             found.push(at + range.start..at + range.end);

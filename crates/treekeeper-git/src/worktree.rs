@@ -40,8 +40,8 @@ pub struct Snapshot {
     pub lacks_history: bool,
     /// The files outside the sparse checkout of a partial clone, which may lack their data.
     pub omitted: Vec<PathBuf>,
-    /// Whether the commit descends from the clone's whole history.
-    has_history: bool,
+    /// Whether a mirror can borrow every object that the commit reaches.
+    is_complete: bool,
 }
 
 impl Snapshot {
@@ -89,7 +89,7 @@ impl Snapshot {
         let tree = run(staging().arg("write-tree"))?;
 
         snapshot.commit(&tree, parent.as_deref())?;
-        snapshot.has_history = parent.is_some();
+        snapshot.is_complete = parent.is_some();
         Ok(snapshot)
     }
 
@@ -102,7 +102,7 @@ impl Snapshot {
             directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
             lacks_history: false,
             omitted: Vec::new(),
-            has_history: false,
+            is_complete: false,
         };
         let bare = snapshot.repository();
         let format = if borrows {
@@ -130,7 +130,7 @@ impl Snapshot {
     }
 
     /// Replaces the history by two commits with the trees of `base` and `head`, and returns their ids. A mirror of
-    /// them is small, and needs no other commit of the clone.
+    /// them needs no other commit of the clone.
     ///
     /// # Errors
     /// A failure of git.
@@ -140,7 +140,7 @@ impl Snapshot {
         let lower = self.commit(&base?, None)?;
         let upper = self.commit(&head?, Some(&lower))?;
         self.lacks_history = false;
-        self.has_history = false;
+        self.is_complete = true;
         Ok([lower, upper])
     }
 
@@ -179,9 +179,9 @@ impl Snapshot {
         self.directory.path().join("worktree.git")
     }
 
-    /// Returns the objects that the snapshot's mirror borrows, so that it need not copy the clone's history.
+    /// Returns the objects that the snapshot's mirror borrows, so that it need not copy them.
     pub fn lent_objects(&self) -> Option<PathBuf> {
-        self.has_history.then(|| self.repository().join("objects"))
+        self.is_complete.then(|| self.repository().join("objects"))
     }
 
     /// Returns a path for the snapshot's mirror, which is removed with the snapshot.

@@ -106,6 +106,9 @@ impl Redaction {
 
     /// Returns the redacted tree.
     pub fn redact_tree(&self, desired: &DesiredTree) -> DesiredTree {
+        if self.is_none() {
+            return desired.clone();
+        }
         let mut tree: Tree<_> = desired.tree.clone();
         for id in desired.tree.walk() {
             let content = tree.content_mut(id);

@@ -49,7 +49,8 @@ impl ClusterService {
         preview: &SyncPreview,
         print_event: &mut dyn FnMut(&Event),
     ) -> Result<Answer, Problem> {
-        let repository = settings.repository()?;
+        // The plan reads the base again, as the deployed commit.
+        let repository = settings.repository()?.with_cache();
         let mut source = repository.source(None);
         // The copy of the base is the root commit.
         let (head, base) = source.fetch(&KnownCommits::default())?;

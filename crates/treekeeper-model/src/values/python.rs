@@ -161,25 +161,22 @@ pub fn write_lines(value: &Value, out: &mut String) -> bool {
     let bytes = text.as_bytes();
     let mut copied = 0;
     for (at, &byte) in bytes.iter().enumerate() {
-        if byte > b'\'' && byte != b'\\' && byte != 0x7F {
-            continue;
-        }
-        let next = bytes.get(at + 1);
         let is_escaped = match byte {
-            // Editors remove blanks at the end of a line.
-            b' ' => next == Some(&b'\n'),
+            b'\\' | 0x7F => true,
             // A quote at the end or before another quote could close the string early.
-            b'\'' => matches!(next, None | Some(b'\'')),
-            b'\n' | b'!'..=b'&' => false,
-            _ => true,
+            b'\'' => matches!(bytes.get(at + 1), None | Some(b'\'')),
+            b' '.. => continue,
+            _ => byte != b'\n',
         };
         if is_escaped {
             out.push_str(&text[copied..at]);
+            write_ascii(byte, '\'', out);
             copied = at + 1;
-            match byte {
-                b' ' => out.push_str("\\x20"),
-                _ => write_ascii(byte, '\'', out),
-            }
+        } else if byte == b'\n' && bytes[..at].ends_with(b" ") {
+            // Editors remove blanks at the end of a line.
+            out.push_str(&text[copied..at - 1]);
+            out.push_str("\\x20");
+            copied = at;
         }
     }
     out.push_str(&text[copied..]);

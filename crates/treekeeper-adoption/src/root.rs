@@ -9,7 +9,7 @@ use treekeeper_model::{
     KeyOrder, Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo,
     json_layout, printable, spring, survives_as_properties,
 };
-use treekeeper_secrets::{first_secret, is_secret_znode, is_unsearchable, secret_member};
+use treekeeper_secrets::{first_secret, is_unsearchable, secret_member};
 use treekeeper_solr::layout;
 use treekeeper_sources::{Rules, export_files, print_leaves};
 use treekeeper_treefile::{PrintOptions, export, is_zc_zk_tree};
@@ -77,15 +77,16 @@ pub struct Adopter<'a> {
     pub rules: &'a Rules,
     /// Says why a znode must stay out of the repository, whatever its data are.
     pub exclusion: &'a dyn Fn(&ZnodePath) -> Option<&'static str>,
-    pub depth: AdoptionDepth,
+    pub depth: AdoptionDepth<'a>,
 }
 
 /// How far an adoption goes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum AdoptionDepth {
+#[derive(Clone, Copy)]
+pub enum AdoptionDepth<'a> {
     /// It only finds the applications' state, which takes no search for secrets and makes no files.
     RuntimeState,
-    Files,
+    /// It makes files. The function returns the znodes of a subtree that must stay out of git, which takes long.
+    Files(&'a dyn Fn(&LiveTree, NodeId) -> BTreeSet<NodeId>),
 }
 
 impl Adopter<'_> {
@@ -164,7 +165,7 @@ impl Adopter<'_> {
             adopted.ignore_partial_lists();
         }
         adopted.detach_ignored(tree, top);
-        if self.depth == AdoptionDepth::RuntimeState {
+        if matches!(self.depth, AdoptionDepth::RuntimeState) {
             adopted.znodes = tree.walk_from(top).count();
             return Ok(adopted);
         }
@@ -355,11 +356,14 @@ impl AdoptedSubtree {
         // Frequent rewrites suggest runtime state only in an unrecognized tree. A tree of the zc.zk library
         // is recognized by its properties, links and providers.
         let is_unknown = self.system == System::Other && !is_zc_zk_tree(tree, top);
+        let secret = match adopter.depth {
+            AdoptionDepth::RuntimeState => BTreeSet::new(),
+            AdoptionDepth::Files(search) => search(tree, top),
+        };
 
         while let Some(id) = waiting.pop() {
             let node = tree.content(id);
             let path = tree.path(id);
-            let data_at = |other: &ZnodePath| tree.find(other).map(|id| &tree.content(id).data[..]);
 
             if node.ephemeral_owner.is_some() || (adopter.rules.ownership.ignores(&path) && !is_top_ignored) {
                 // No sync deletes this znode, so it needs no rule.
@@ -372,9 +376,7 @@ impl AdoptedSubtree {
                     .push(Skipped::new(&path, "the znode's ACL denies read access"));
             } else if let Some(reason) = (adopter.exclusion)(&path) {
                 self.ignored.push(Skipped::new(&path, reason));
-            } else if adopter.depth == AdoptionDepth::Files
-                && is_secret_znode(&path, &node.data, names, data_at)
-            {
+            } else if secret.contains(&id) {
                 let line = first_secret(&path, &node.data, names);
                 let member = secret_member(&path, &node.data, names);
                 self.secrets.push(Secret { path, line, member });

@@ -79,5 +79,5 @@ fn is_binary(tree: &LiveTree, id: NodeId) -> bool {
     let is_counter = matches!(data.len(), 4 | 8) && data[0] == 0;
     let is_file = !is_counter && extension.is_some_and(|it| is_listed(FILE_EXTENSIONS, &it));
     let is_control = |byte: &u8| *byte < b' ' && !b"\t\n\x0c\r\x1b".contains(byte);
-    data.iter().any(is_control) && !is_utf16(data) && !is_file
+    !is_file && data.iter().any(is_control) && !is_utf16(data)
 }

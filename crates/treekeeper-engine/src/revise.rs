@@ -334,11 +334,7 @@ fn evaluate_each(
         let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
         let mut all = work()?;
         for other in others {
-            all.extend(
-                other
-                    .join()
-                    .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
-            );
+            all.extend(treekeeper_process::parallel::joined(other)?);
         }
         Some(all)
     })

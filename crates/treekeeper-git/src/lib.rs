@@ -42,6 +42,7 @@ mod read;
 mod refs;
 mod remote;
 mod server_path;
+mod stage;
 mod text;
 mod url;
 mod user_clone;
@@ -67,11 +68,12 @@ pub use options::{GitOptions, ProcessLimits, RETRIES, RETRY_PAUSE, ReadLimits};
 pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
 pub use read::{is_layer_file, is_tree_file};
 pub use server_path::{commit_page, is_work_tree, repository_name, server_path};
+pub use stage::stage;
 pub use text::escape;
 pub use url::GitUrl;
 pub use user_clone::{CloneRemote, UserClone};
 pub use version::version;
-pub use worktree::{Snapshot, WorktreeError, is_shallow, keeps_line_endings, stage};
+pub use worktree::{Snapshot, WorktreeError, is_shallow, keeps_line_endings};
 
 /// Receives the bytes of files as git prints them.
 pub trait FileSink {

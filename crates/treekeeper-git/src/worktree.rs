@@ -271,48 +271,8 @@ fn copy_index(from: &Path, to: &Path) -> io::Result<()> {
         .set_modified(metadata.modified()?)
 }
 
-/// Stages files of `directory` with exactly these bytes, even ignored ones, after `git init` if it is in no clone.
-///
-/// `git add` would read each file again, which takes three times as long as writing them.
-///
-/// # Errors
-/// A failure of git.
-pub fn stage(directory: &Path, files: &[(&str, &[u8])]) -> Result<(), WorktreeError> {
-    let directory = directory.canonicalize()?;
-    if top_of_clone(&directory).is_none() {
-        let configured = run(git(&directory).args(["config", "init.defaultBranch"]));
-        let branch = configured.unwrap_or_else(|_| "main".to_owned());
-        run(git(&directory).args(["init", "--quiet", "--initial-branch", &branch]))?;
-    }
-    let top = top_of_clone(&directory).unwrap_or(&directory);
-    let below = directory.strip_prefix(top).unwrap_or(Path::new(""));
-
-    // One `fast-import` stores all blobs, and `get-mark` prints the id of each.
-    let mut blobs = Vec::new();
-    for (_, data) in files {
-        write!(blobs, "blob\nmark :1\ndata {}\n", data.len())?;
-        blobs.extend_from_slice(data);
-        blobs.extend_from_slice(b"\nget-mark :1\n");
-    }
-    // Without this, glibc returns zlib's buffers to the kernel after every blob.
-    let ids = run(git(top)
-        .env("MALLOC_TRIM_THRESHOLD_", "16777216")
-        .args(["fast-import", "--quiet", "--depth=0"])
-        .stdin(as_file(&blobs)?))?;
-
-    let mut entries = Vec::new();
-    for ((name, _), id) in files.iter().zip(ids.lines()) {
-        write!(entries, "100644 {id}\t")?;
-        entries.extend_from_slice(below.join(name).as_os_str().as_encoded_bytes());
-        entries.push(0);
-    }
-    run(git(top)
-        .args(["update-index", "--add", "-z", "--index-info"])
-        .stdin(as_file(&entries)?))
-    .map(drop)
-}
-
-fn as_file(bytes: &[u8]) -> io::Result<File> {
+/// Returns bytes as a file, for the standard input of git.
+pub(super) fn as_file(bytes: &[u8]) -> io::Result<File> {
     let mut file = tempfile::tempfile()?;
     file.write_all(bytes)?;
     file.rewind()?;

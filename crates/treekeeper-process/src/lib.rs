@@ -10,6 +10,7 @@
 // Only the command line prints.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+pub mod parallel;
 mod pipes;
 pub mod plaintext;
 pub mod program;

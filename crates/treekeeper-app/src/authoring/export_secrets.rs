@@ -4,15 +4,18 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_adoption::capture::{files_with_secrets, is_secret_file};
 use treekeeper_model::{SourceFile, ZnodePath, file_path};
+use treekeeper_process::parallel;
 use treekeeper_sources::{ExportedFiles, Rules};
 use treekeeper_treefile::{Exported, FileValues};
 
 /// Returns the files with secrets when the znode at `path` is exported to `place` with layout `files`.
 pub fn of_files(exported: &ExportedFiles, path: &ZnodePath, place: &Path, rules: &Rules) -> Vec<PathBuf> {
-    let files = exported.files.iter();
-    let secret = files.filter(|(name, data)| is_secret_file(path, name, data, &rules.secret_names));
+    let secret = parallel::filter(&exported.files, |(name, data)| {
+        is_secret_file(path, name, data, &rules.secret_names)
+    });
     // Without a name, `join` would add a slash.
     secret
+        .into_iter()
         .map(|(name, _)| place.join(name).components().collect())
         .collect()
 }

@@ -24,6 +24,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{LiveTree, NodeId, Problem, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_process::parallel;
 use treekeeper_report::exposure::Exposure;
 use treekeeper_secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_session::{self as zk, ReadMethod, SeenAcls, Session, SessionOptions, ZkError};
@@ -141,18 +142,25 @@ impl Subtree {
         }
     }
 
-    /// Returns whether any persistent znode that is not in `left_out` holds a value that plans would mask.
-    pub fn has_secrets_below(&self, left_out: &[LeftOut], secret_names: &SecretNames) -> bool {
-        self.tree.walk_from(self.node()).any(|id| {
-            let path = self.tree.path(id);
-            let node = self.tree.content(id);
-            let is_left_out = || {
-                left_out
-                    .iter()
-                    .any(|it| it.path != self.path && path.is_within(&it.path))
-            };
-            node.ephemeral_owner.is_none() && has_secrets(&path, &node.data, secret_names) && !is_left_out()
-        })
+    /// Returns the persistent znodes that hold a value which plans would mask.
+    pub fn secret_znodes(&self, secret_names: &SecretNames) -> Vec<ZnodePath> {
+        let tree = &self.tree;
+        let is_secret = |id: &NodeId| {
+            let node = tree.content(*id);
+            node.ephemeral_owner.is_none() && has_secrets(&tree.path(*id), &node.data, secret_names)
+        };
+        let found = parallel::filter(&Vec::from_iter(tree.walk_from(self.node())), is_secret);
+        found.into_iter().map(|id| tree.path(id)).collect()
+    }
+
+    /// Returns whether an export that omits `left_out` has any of these znodes.
+    pub fn exports_any(&self, znodes: &[ZnodePath], left_out: &[LeftOut]) -> bool {
+        let is_left_out = |path: &ZnodePath| {
+            left_out
+                .iter()
+                .any(|it| it.path != self.path && path.is_within(&it.path))
+        };
+        !znodes.iter().all(is_left_out)
     }
 
     /// Returns the znodes of the subtree that are known to hold decrypted data.

@@ -1,5 +1,7 @@
 //! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
 
+use std::collections::BTreeSet;
+
 use futures_util::stream::{self, StreamExt};
 use treekeeper_adoption::{AdoptedSubtree, Adopter, AdoptionDepth, SkipKind, Skipped, Survey};
 use treekeeper_engine::Updates;
@@ -8,7 +10,9 @@ use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, Phrase, Problem, RUN_TIME_ROOTS, RuleSource,
     SecretPaths, Share, Subtrees, Tree, ZnodePath, phrase, printable, run_time_root, shell_word,
 };
+use treekeeper_process::parallel;
 use treekeeper_report::acl_rules::{ExportedRules, KnownIdentities, LiveAcls, subtree_glob};
+use treekeeper_secrets::{SecretNames, is_secret_znode};
 use treekeeper_session::{self as zk, SeenAcls, Session, SessionOptions, ZkError};
 use treekeeper_sources::Rules;
 use treekeeper_sync::operation::Scope;
@@ -112,7 +116,7 @@ pub async fn inspect(
     let adopter = Adopter {
         rules,
         exclusion: &exclusion,
-        depth: AdoptionDepth::Files,
+        depth: AdoptionDepth::Files(&|tree, top| secret_znodes(tree, top, &rules.secret_names)),
     };
     let (roots, skipped) = adopter.adopt_all(&mut tree, &mut survey, within);
     if let Some(path) = within
@@ -140,6 +144,13 @@ pub async fn inspect(
         acls: LiveAcls(acls),
         identities,
     })
+}
+
+/// Returns the znodes of a subtree whose data must stay out of git.
+fn secret_znodes(tree: &LiveTree, top: NodeId, names: &SecretNames) -> BTreeSet<NodeId> {
+    let data_at = |path: &ZnodePath| tree.find(path).map(|id| &tree.content(id).data[..]);
+    let is_secret = |id: &NodeId| is_secret_znode(&tree.path(*id), &tree.content(*id).data, names, data_at);
+    BTreeSet::from_iter(parallel::filter(&Vec::from_iter(tree.walk_from(top)), is_secret))
 }
 
 /// Reads the ACLs of the znodes that no glob can name.

@@ -22,6 +22,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{
     KeyOrder, Layout, NAMED_MAX, Problem, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable,
 };
+use treekeeper_process::parallel;
 use treekeeper_report::acl_rules::{KnownIdentities, LiveAcls};
 use treekeeper_report::capture::secret_warning;
 use treekeeper_report::reply::Reply;
@@ -362,7 +363,7 @@ fn in_layout(
         return (exported, secret_files);
     }
     let exported = subtree.to_leaves(&rules.layer_limits);
-    let has_secrets = subtree.has_secrets_below(&exported.left_out, &rules.secret_names);
+    let has_secrets = subtree.exports_any(&subtree.secret_znodes(&rules.secret_names), &exported.left_out);
     (exported, Vec::from_iter(has_secrets.then(|| place.to_owned())))
 }
 
@@ -389,7 +390,15 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         closed,
         lossless: Some(KeyOrder::Counts),
     };
-    let exported = subtree.export(&print_options, &rules.parse_limits);
+    // Printing uses one processor, so the others search for secrets meanwhile.
+    let (exported, secret_znodes) = std::thread::scope(|scope| {
+        let search = options
+            .output
+            .is_some()
+            .then(|| scope.spawn(|| subtree.secret_znodes(&rules.secret_names)));
+        let exported = subtree.export(&print_options, &rules.parse_limits);
+        (exported, search.map(parallel::joined).unwrap_or_default())
+    });
     let Exported {
         text,
         values,
@@ -418,7 +427,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let is_plain_copy = options.name.is_none() && !options.ephemeral && values.is_empty();
     let mut secret_files = Vec::new();
     if let Some(file) = output
-        && (!is_plain_copy || subtree.has_secrets_below(left_out, &rules.secret_names))
+        && (!is_plain_copy || subtree.exports_any(&secret_znodes, left_out))
     {
         secret_files = export_secrets::of_tree_file(&exported, &path, file, beside, &rules);
     }

@@ -356,3 +356,19 @@ fn init_writes_an_example_for_an_empty_cluster() {
     fixture.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(fixture.treekeeper.stdout(&["ls", "/example"]), "settings.yaml\n");
 }
+
+#[test]
+fn many_large_and_small_files_are_searched_and_staged() {
+    let fixture = Fixture::new();
+    fill(&fixture, &[("/data/notes.txt", "")]);
+    for number in 0..140 {
+        let lines = if number % 2 == 0 { 1_200 } else { 1 };
+        let text = format!("line of part {number}\r\n").repeat(lines);
+        let end = if number == 138 { "password=SECRET\n" } else { "" };
+        fill(&fixture, &[(&format!("/data/-{number}.txt"), &(text + end))]);
+    }
+
+    assert!(init(&fixture).contains("/data/-138.txt"));
+    expect_idle_sync(&fixture);
+    assert_eq!(fixture.repository.git(&["status", "--porcelain"]), "");
+}

@@ -1,9 +1,13 @@
 //! Drives an intervention: stop, resume, pause, unpin.
 
+use std::time::Duration;
+
 use treekeeper_model::Failure;
-use treekeeper_session::{self as zk, Session, ZkError};
-use treekeeper_sync::intervention::{Answer, Command, Ending, Intervention, Request};
-use treekeeper_sync::operation::{Depth, Timestamp};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_session::{self as zk, Session};
+use treekeeper_sync::exchange::WriteOutcome;
+use treekeeper_sync::intervention::{Command, Ending, Intervention, InterventionShell};
+use treekeeper_sync::operation::{Depth, Op, Timestamp};
 
 use super::Connection;
 
@@ -11,60 +15,51 @@ use super::Connection;
 ///
 /// An intervention takes no lock. If the session is lost, `connection` gets a new session and can no longer be used for
 /// operations.
-pub async fn intervene(connection: &mut Connection, mut intervention: Intervention) -> Ending {
-    let mut answer = Answer::Nothing;
-    loop {
-        answer = match intervention.next(answer) {
-            Request::Done(ending) => return *ending,
-            Request::Reopen(depth) => {
-                connection.must_close = true;
-                match Session::open(&connection.options.session).await {
-                    Err(error) => Answer::Failed(error.into()),
-                    Ok(session) => {
-                        // This drops the old session's client, which asks the server to end it.
-                        connection.session = session;
-                        read(&connection.session, depth).await
-                    }
-                }
-            }
-            request => perform(&connection.session, request).await,
-        };
-    }
+pub async fn intervene(connection: &mut Connection, intervention: Intervention) -> Ending {
+    intervention.run(&mut Caller::Operator(connection)).await
 }
 
 /// Runs an intervention on an agent's only session. A lost session is not reopened.
 pub async fn intervene_on(session: &Session, command: Command, by: &str, now: Timestamp) -> Ending {
-    let mut intervention = Intervention::new(command, by, now);
-    let mut answer = Answer::Nothing;
-    loop {
-        answer = match intervention.next(answer) {
-            Request::Done(ending) => return *ending,
-            request => perform(session, request).await,
-        };
-    }
+    let intervention = Intervention::new(command, by, now);
+    intervention.run(&mut Caller::Agent(session)).await
 }
 
-/// Performs a request that needs no other session.
-async fn perform(session: &Session, request: Request) -> Answer {
-    match request {
-        Request::ReadCluster(depth) => read(session, depth).await,
-        Request::Write(ops) => match zk::write_once(session, ops).await {
-            Ok(answer) => answer,
-            Err(error) => Answer::Failed(error.into()),
-        },
-        Request::Wait(span) => {
-            tokio::time::sleep(span).await;
-            Answer::Nothing
+/// The owner of the session on which an intervention runs.
+enum Caller<'a> {
+    Operator(&'a mut Connection),
+    Agent(&'a Session),
+}
+
+impl Caller<'_> {
+    fn session(&self) -> &Session {
+        match self {
+            Caller::Operator(connection) => &connection.session,
+            Caller::Agent(session) => session,
         }
-        Request::Reopen(_) => Answer::Failed(Failure::new("the ZooKeeper session was lost")),
-        Request::Done(_) => unreachable!("the loops end before"),
     }
 }
 
-async fn read(session: &Session, depth: Depth) -> Answer {
-    let read: Result<_, ZkError> = zk::read_cluster(session, depth).await;
-    match read {
-        Ok(cluster) => Answer::Cluster(Box::new(cluster)),
-        Err(error) => Answer::Failed(error.into()),
+impl InterventionShell for Caller<'_> {
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, Failure> {
+        Ok(zk::read_cluster(self.session(), depth).await?)
+    }
+
+    async fn write(&mut self, ops: Vec<Op>) -> Result<WriteOutcome, Failure> {
+        Ok(zk::write_once(self.session(), ops).await?)
+    }
+
+    async fn wait(&mut self, span: Duration) {
+        tokio::time::sleep(span).await;
+    }
+
+    async fn reopen(&mut self) -> Result<(), Failure> {
+        let Caller::Operator(connection) = self else {
+            return Err(Failure::new("the ZooKeeper session was lost"));
+        };
+        connection.must_close = true;
+        // This drops the old session's client, which asks the server to end it.
+        connection.session = Session::open(&connection.options.session).await?;
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Stop, resume, pause and unpin as a state machine: manual changes of the version in `/hosts` and of the state.
+//! Stop, resume, pause and unpin: manual changes of the version in `/hosts` and of the state.
 //!
 //! An intervention takes no lock and needs no git: an operator at 3 a.m. must not wait for either. Each is one
 //! transaction on `/hosts` at the data version that was read, so that no other client's write is overwritten unseen; if
@@ -20,6 +20,7 @@ use treekeeper_model::{
 };
 
 use crate::action::{Action, PauseBody, ResumeBody, Reviewed};
+use crate::exchange::WriteOutcome;
 use crate::operation::{Depth, Op, OpFault, PREVIEW_OUTDATED};
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
@@ -109,36 +110,19 @@ impl Command {
     }
 }
 
-/// A request that the shell performs for an intervention.
-#[derive(Clone, Debug)]
-pub enum Request {
-    /// Read the cluster's own nodes; `Answer::Cluster`.
-    ReadCluster(Depth),
-    /// Apply these writes as one transaction, and send it once.
-    Write(Vec<Op>),
-    /// Wait this long; `Answer::Nothing`.
-    Wait(Duration),
-    /// The session is gone: read the cluster on a new one; `Answer::Cluster`.
-    Reopen(Depth),
-    /// The intervention has finished.
-    Done(Box<Ending>),
-}
-
-/// The shell's answer to a request.
-#[derive(Clone, Debug)]
-pub enum Answer {
-    /// The intervention starts, or a wait is over.
-    Nothing,
-    /// A reading of the cluster.
-    Cluster(Box<ClusterReading>),
-    /// The transaction was applied.
-    Written,
-    /// The server refused the transaction.
-    Refused(OpFault),
-    /// It is unknown whether the transaction was applied; the session may live.
-    Lost,
-    /// The session is gone, or nothing was answered in time; whether a transaction was applied is unknown.
-    Failed(Failure),
+/// The input and output of an intervention.
+///
+/// A request fails if the session is gone, or nothing was answered in time.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait InterventionShell {
+    /// Reads the cluster's own znodes.
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, Failure>;
+    /// Sends the writes once, as one transaction. After a failure, it is unknown whether they were applied.
+    async fn write(&mut self, ops: Vec<Op>) -> Result<WriteOutcome, Failure>;
+    /// Waits this long.
+    async fn wait(&mut self, span: Duration);
+    /// Replaces a lost session with a new one.
+    async fn reopen(&mut self) -> Result<(), Failure>;
 }
 
 /// The outcome of an intervention.
@@ -262,37 +246,17 @@ impl From<&UnknownOutcome> for Failure {
     }
 }
 
-/// The answer that the intervention is waiting for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum InterventionStep {
-    Starting,
-    Reading,
-    Writing,
-    Pausing,
-    Reopening,
-    Finished,
-}
-
 /// One intervention.
 #[derive(Debug)]
 pub struct Intervention {
     command: Command,
     by: String,
     at: Timestamp,
-    step: InterventionStep,
-    tries: usize,
-    /// The last transaction that was sent, as long as it may have been applied.
-    sent: Option<Sent>,
-    /// Whether the state is left as it is, since it may not be written.
-    leaves_state: bool,
-    /// How much is read. A stop falls back to the permitted znodes.
-    depth: Depth,
     /// The preview with the only hold that may be lifted.
     reviewed: Option<Reviewed>,
 }
 
 /// A transaction that was sent, and the ending that it leads to.
-#[derive(Clone, Debug)]
 struct Sent {
     version: Option<ClusterVersion>,
     ending: Ending,
@@ -305,11 +269,6 @@ impl Intervention {
             command,
             by: by.to_owned(),
             at,
-            step: InterventionStep::Starting,
-            tries: 0,
-            sent: None,
-            leaves_state: false,
-            depth: Depth::Versions,
             reviewed: None,
         }
     }
@@ -319,77 +278,82 @@ impl Intervention {
         Intervention { reviewed, ..self }
     }
 
-    /// Takes the answer to the last request (`Answer::Nothing` to start) and returns the next one.
-    ///
-    /// After `Request::Done` it must not be called again.
-    pub fn next(&mut self, answer: Answer) -> Request {
-        match (self.step, answer) {
-            (InterventionStep::Starting | InterventionStep::Pausing, Answer::Nothing) => self.read(),
-            (InterventionStep::Reading, Answer::Cluster(cluster)) => self.handle_reading(*cluster),
-            (InterventionStep::Writing, Answer::Written) => self.written(),
-            (InterventionStep::Writing, Answer::Refused(cause)) => self.refused(&cause),
-            // The transaction may still be in flight. If the next reading does not show it, it is sent again at the
-            // same data versions, so that at most one copy is applied.
-            (InterventionStep::Writing, Answer::Lost) => {
-                self.request(InterventionStep::Pausing, Request::Wait(PAUSE))
-            }
-            // The write may have been applied, so read the outcome on a new session.
-            (InterventionStep::Writing, Answer::Failed(_)) => {
-                self.request(InterventionStep::Reopening, Request::Reopen(self.depth))
-            }
-            (InterventionStep::Reopening, Answer::Cluster(cluster)) => self.reopened(&cluster),
-            // A stop must work even if the state is unreadable, so read again and skip denied znodes.
-            (InterventionStep::Reading, Answer::Failed(failure))
-                if failure.code == Some(Code::DENIED)
-                    && self.depth == Depth::Versions
-                    && matches!(self.command, Command::Stop { .. }) =>
+    /// Runs the intervention to its end, with at most [`TRIES_MAX`] writes.
+    pub async fn run(self, shell: &mut impl InterventionShell) -> Ending {
+        let is_stop = matches!(self.command, Command::Stop { .. });
+        let is_by_agent = matches!(self.command, Command::StopFailed { .. });
+        let mut depth = Depth::Versions;
+        let mut may_write_state = true;
+        let mut unanswered: Option<Sent> = None;
+        let mut tries = 0;
+        loop {
+            let mut cluster = match shell.read_cluster(depth).await {
+                Ok(cluster) => cluster,
+                // A stop must work even if the state is unreadable, so read again and skip denied znodes.
+                Err(failure) if is_stop && depth == Depth::Versions && failure.code == Some(Code::DENIED) => {
+                    depth = Depth::Permitted;
+                    continue;
+                }
+                Err(_) if unanswered.is_some() => return Ending::Unknown(self.command.doubt()),
+                Err(failure) => return Ending::Failed(failure),
+            };
+
+            // A transaction whose effect is visible was applied, even if its reply was lost.
+            if let Some(sent) = unanswered.take()
+                && self.is_applied(&sent, &cluster)
             {
-                self.depth = Depth::Permitted;
-                self.read()
+                return sent.ending;
             }
-            (_, Answer::Failed(failure)) => self.failed(failure),
-            (step, answer) => unreachable!("the shell answered {step:?} with {answer:?}"),
-        }
-    }
+            if tries == TRIES_MAX {
+                let failure = Failure::new(format!(
+                    "cannot set the cluster version: other clients changed it {TRIES_MAX} times in a row"
+                ));
+                return Ending::Failed(failure.with_code(Code::SERVER_REFUSED));
+            }
 
-    fn request(&mut self, step: InterventionStep, request: Request) -> Request {
-        self.step = step;
-        request
-    }
+            if self.lifts_other_hold(&cluster) {
+                return Ending::Refused(Refusal::OtherHold);
+            }
+            if !may_write_state {
+                cluster.state = Observed::Known(StateNode::Absent);
+            }
+            let (ops, sent) = match decide::decide(&self.command, &self.by, self.at, &cluster) {
+                Decision::End(ending) => return ending,
+                Decision::Write { ops, version, ending } => (ops, Sent { version, ending }),
+            };
 
-    fn read(&mut self) -> Request {
-        self.request(InterventionStep::Reading, Request::ReadCluster(self.depth))
-    }
-
-    /// Decides from a reading of the cluster. A transaction whose effect is visible was applied, even if its reply was
-    /// lost.
-    fn handle_reading(&mut self, mut cluster: ClusterReading) -> Request {
-        if self.sent.is_some() && self.is_done(&cluster) {
-            return self.written();
-        }
-
-        self.sent = None;
-        if self.tries == TRIES_MAX {
-            let failure = Failure::new(format!(
-                "cannot set the cluster version: other clients changed it {TRIES_MAX} times in a row"
-            ));
-            return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
-        }
-
-        if self.lifts_other_hold(&cluster) {
-            return self.end(Ending::Refused(Refusal::OtherHold));
-        }
-        if self.leaves_state {
-            cluster.state = Observed::Known(StateNode::Absent);
-        }
-        match decide::decide(&self.command, &self.by, self.at, &cluster) {
-            Decision::End(ending) => self.end(ending),
-            Decision::Write { ops, version, ending } => {
-                self.tries += 1;
-                self.sent = Some(Sent { version, ending });
-                self.request(InterventionStep::Writing, Request::Write(ops))
+            tries += 1;
+            match shell.write(ops).await {
+                Ok(WriteOutcome::Written) => return sent.ending,
+                Ok(WriteOutcome::Refused(cause)) => match cause {
+                    // An agent's stop after a failed deploy checks that its host's znode still exists.
+                    OpFault::NoNode if is_by_agent => return Ending::Refused(Refusal::Unregistered),
+                    // Agents may write `/hosts`, and need not be allowed to say why in the state.
+                    OpFault::NoAuth if is_by_agent && may_write_state => may_write_state = false,
+                    // Another client was faster, so start over.
+                    OpFault::BadVersion | OpFault::NodeExists | OpFault::NoNode => {}
+                    cause => return Ending::Failed(write_failure(&cause)),
+                },
+                // The transaction may still be in flight. If the next reading does not show it, it is sent again at
+                // the same data versions, so that at most one copy is applied.
+                Ok(WriteOutcome::Lost) => {
+                    unanswered = Some(sent);
+                    shell.wait(PAUSE).await;
+                }
+                Err(_) => return self.read_outcome(shell, sent, depth).await,
             }
         }
+    }
+
+    /// Reads on a new session whether a transaction of the lost session was applied.
+    async fn read_outcome(&self, shell: &mut impl InterventionShell, sent: Sent, depth: Depth) -> Ending {
+        if shell.reopen().await.is_ok()
+            && let Ok(cluster) = shell.read_cluster(depth).await
+            && self.is_applied(&sent, &cluster)
+        {
+            return sent.ending;
+        }
+        Ending::Unknown(self.command.doubt())
     }
 
     fn lifts_other_hold(&self, cluster: &ClusterReading) -> bool {
@@ -401,77 +365,29 @@ impl Intervention {
     }
 
     /// Returns whether the cluster shows the effect of the sent transaction.
-    fn is_done(&self, cluster: &ClusterReading) -> bool {
-        match (&self.command, &self.sent) {
-            (Command::Repin { pin, .. }, _) => cluster.pin() == Some(pin),
-            (Command::Unpin, _) => cluster.pin().is_none(),
-            (Command::Stop { .. } | Command::StopFailed { .. }, _) => {
+    fn is_applied(&self, sent: &Sent, cluster: &ClusterReading) -> bool {
+        match &self.command {
+            Command::Repin { pin, .. } => cluster.pin() == Some(pin),
+            Command::Unpin => cluster.pin().is_none(),
+            Command::Stop { .. } | Command::StopFailed { .. } => {
                 decide::is_stopped_by(cluster, &self.by, self.at)
             }
-            (_, Some(sent)) => cluster.hosts_node.is_some() && cluster.version().ok() == sent.version,
-            (_, None) => false,
+            _ => cluster.hosts_node.is_some() && cluster.version().ok() == sent.version,
         }
     }
+}
 
-    fn written(&mut self) -> Request {
-        match self.sent.take() {
-            Some(sent) => self.end(sent.ending),
-            None => unreachable!("only what was sent can be applied"),
-        }
-    }
-
-    /// Handles a rejected write: starts over after a conflict, and otherwise ends.
-    fn refused(&mut self, cause: &OpFault) -> Request {
-        self.sent = None;
-        if let Command::StopFailed { .. } = self.command {
-            match cause {
-                // An agent's stop after a failed deploy checks that its host's znode still exists.
-                OpFault::NoNode => return self.end(Ending::Refused(Refusal::Unregistered)),
-                // Agents may write `/hosts`, and need not be allowed to say why in the state.
-                OpFault::NoAuth if !self.leaves_state => {
-                    self.leaves_state = true;
-                    return self.read();
-                }
-                _ => {}
-            }
-        }
-
-        if matches!(cause, OpFault::BadVersion | OpFault::NodeExists | OpFault::NoNode) {
-            return self.read();
-        }
-
-        let failure = match cause {
-            OpFault::NoAuth => Failure::new("permission denied when setting the cluster version")
-                .with_code(Code::DENIED)
-                .with_remedy(Fix::GrantAccess),
-            cause => Failure::new(format!(
-                "cannot set the cluster version: {}",
-                printable(&cause.to_string())
-            ))
-            .with_code(Code::SERVER_REFUSED),
-        };
-        self.end(Ending::Failed(failure))
-    }
-
-    /// Handles the reading of the cluster on a new session.
-    fn reopened(&mut self, cluster: &ClusterReading) -> Request {
-        if self.is_done(cluster) {
-            return self.written();
-        }
-        self.end(Ending::Unknown(self.command.doubt()))
-    }
-
-    fn failed(&mut self, failure: Failure) -> Request {
-        match (self.step, &self.sent) {
-            (InterventionStep::Reopening, _) | (_, Some(_)) => {
-                self.end(Ending::Unknown(self.command.doubt()))
-            }
-            (_, None) => self.end(Ending::Failed(failure)),
-        }
-    }
-
-    fn end(&mut self, ending: Ending) -> Request {
-        self.request(InterventionStep::Finished, Request::Done(Box::new(ending)))
+/// Returns the failure for a write that the server refused.
+fn write_failure(cause: &OpFault) -> Failure {
+    match cause {
+        OpFault::NoAuth => Failure::new("permission denied when setting the cluster version")
+            .with_code(Code::DENIED)
+            .with_remedy(Fix::GrantAccess),
+        cause => Failure::new(format!(
+            "cannot set the cluster version: {}",
+            printable(&cause.to_string())
+        ))
+        .with_code(Code::SERVER_REFUSED),
     }
 }
 

@@ -15,11 +15,11 @@ use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::{Failure, LiveNode, Revision, Tree, ZnodePath};
 use treekeeper_report::plan::masked_json;
 use treekeeper_solr::{Znodes, baseline, read_indexes};
-use treekeeper_sync::exchange::{self, ConfiguredHosts, Expected, HeldLock, LastReading};
-use treekeeper_sync::intervention::{self, Command, Intervention};
+use treekeeper_sync::exchange::{self, ConfiguredHosts, Expected, HeldLock, LastReading, WriteOutcome};
+use treekeeper_sync::intervention::{self, Command, Intervention, InterventionShell};
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Depth, Event, LockAnswer, Operation, Outcome, Receipt, Scope, Store, Survey,
-    Timestamp,
+    CommitAnswer, Commitment, Depth, Event, LockAnswer, Op, Operation, Outcome, Receipt, Scope, Store,
+    Survey, Timestamp,
 };
 
 use super::exchange::Announced;
@@ -438,45 +438,41 @@ pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterRead
 
 /// Runs an intervention; `None` if no server could be reached.
 pub async fn intervene(access: &Access, command: Command) -> Option<intervention::Ending> {
-    let mut session = Session::open(access).await.ok()?;
+    let session = Session::open(access).await.ok()?;
     let by = match &command {
         Command::StopFailed { host, .. } => host.name().to_owned(),
         _ => "operator".to_owned(),
     };
-    let mut intervention = Intervention::new(command, &by, now(&access.world));
-    let mut answer = intervention::Answer::Nothing;
-    let ending = loop {
-        answer = match intervention.next(answer) {
-            intervention::Request::Done(ending) => break *ending,
-            intervention::Request::Wait(span) => {
-                session.world().sleep(span.as_micros() as Micros).await;
-                intervention::Answer::Nothing
-            }
-            intervention::Request::Write(ops) => {
-                let ops = access.tampering.intervention(ops);
-                let written = exchange::write_once(&session, ops).await;
-                written.unwrap_or_else(|error| intervention::Answer::Failed(error.into()))
-            }
-            intervention::Request::ReadCluster(depth) => answered(read_cluster(&session, depth).await),
-            intervention::Request::Reopen(depth) => {
-                session.let_go();
-                match Session::open(access).await {
-                    Err(error) => answered(Err(error)),
-                    Ok(opened) => {
-                        session = opened;
-                        answered(read_cluster(&session, depth).await)
-                    }
-                }
-            }
-        };
-    };
-    session.close().await;
+    let intervention = Intervention::new(command, &by, now(&access.world));
+    let mut shell = Intervening { access, session };
+    let ending = intervention.run(&mut shell).await;
+    shell.session.close().await;
     Some(ending)
 }
 
-fn answered(read: Result<ClusterReading, SessionError>) -> intervention::Answer {
-    match read {
-        Ok(cluster) => intervention::Answer::Cluster(Box::new(cluster)),
-        Err(error) => intervention::Answer::Failed(error.into()),
+/// The process that runs an intervention.
+struct Intervening<'a> {
+    access: &'a Access,
+    session: Session,
+}
+
+impl InterventionShell for Intervening<'_> {
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, Failure> {
+        Ok(read_cluster(&self.session, depth).await?)
+    }
+
+    async fn write(&mut self, ops: Vec<Op>) -> Result<WriteOutcome, Failure> {
+        let ops = self.access.tampering.intervention(ops);
+        Ok(exchange::write_once(&self.session, ops).await?)
+    }
+
+    async fn wait(&mut self, span: Duration) {
+        self.session.world().sleep(span.as_micros() as Micros).await;
+    }
+
+    async fn reopen(&mut self) -> Result<(), Failure> {
+        self.session.let_go();
+        self.session = Session::open(self.access).await?;
+        Ok(())
     }
 }

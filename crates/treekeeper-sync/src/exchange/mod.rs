@@ -50,7 +50,7 @@ pub use read::{
 };
 pub use server_check::{check_changes, check_commitment};
 pub use transport::{Transport, refusal};
-pub use write_once::write_once;
+pub use write_once::{WriteOutcome, write_once};
 
 #[cfg(test)]
 use read::guesses as guesses_for_tests;

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use futures_util::FutureExt;
 use insta::assert_snapshot;
 use treekeeper_model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
 use treekeeper_model::{DataVersion, FailureKind, Observed, Revision, Zxid};
@@ -97,29 +98,74 @@ fn lost() -> Answer {
     Answer::Failed(failure)
 }
 
-/// Returns every request of an intervention by `ops@bastion`, given these answers in turn.
-fn conversation(command: Command, answers: &[Answer]) -> String {
-    let at = AT.parse().unwrap();
-    let mut intervention = Intervention::new(command, "ops@bastion", at);
-    let mut out = String::new();
-    let mut request = intervention.next(Answer::Nothing);
-    for answer in answers {
-        record(&mut out, &request);
-        request = intervention.next(answer.clone());
-    }
-    record(&mut out, &request);
-    out
+/// A scripted answer to a request.
+#[derive(Clone, Debug)]
+enum Answer {
+    /// A wait is over.
+    Nothing,
+    Cluster(Box<ClusterReading>),
+    Written,
+    Refused(OpFault),
+    Lost,
+    Failed(Failure),
 }
 
-fn record(out: &mut String, request: &Request) {
-    match request {
-        Request::ReadCluster(depth) => writeln!(out, "read {depth:?}"),
-        Request::Wait(_) => writeln!(out, "wait"),
-        Request::Reopen(depth) => writeln!(out, "reopen {depth:?}"),
-        Request::Write(ops) => writeln!(out, "write {}", ops.iter().map(op).collect::<Vec<_>>().join(", ")),
-        Request::Done(ended) => writeln!(out, "{}", ending(ended)),
+/// A shell that gives scripted answers and records the requests.
+struct Script<'a> {
+    answers: std::slice::Iter<'a, Answer>,
+    requests: String,
+    is_reopened: bool,
+}
+
+impl Script<'_> {
+    fn answer(&mut self, request: &str) -> Answer {
+        writeln!(self.requests, "{request}").unwrap();
+        self.answers.next().unwrap().clone()
     }
-    .unwrap();
+}
+
+impl InterventionShell for Script<'_> {
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, Failure> {
+        let verb = if self.is_reopened { "reopen" } else { "read" };
+        match self.answer(&format!("{verb} {depth:?}")) {
+            Answer::Cluster(cluster) => Ok(*cluster),
+            Answer::Failed(failure) => Err(failure),
+            answer => panic!("a read was answered with {answer:?}"),
+        }
+    }
+
+    async fn write(&mut self, ops: Vec<Op>) -> Result<WriteOutcome, Failure> {
+        let ops = ops.iter().map(op).collect::<Vec<_>>().join(", ");
+        match self.answer(&format!("write {ops}")) {
+            Answer::Written => Ok(WriteOutcome::Written),
+            Answer::Refused(cause) => Ok(WriteOutcome::Refused(cause)),
+            Answer::Lost => Ok(WriteOutcome::Lost),
+            Answer::Failed(failure) => Err(failure),
+            answer => panic!("a write was answered with {answer:?}"),
+        }
+    }
+
+    async fn wait(&mut self, _: Duration) {
+        assert!(matches!(self.answer("wait"), Answer::Nothing));
+    }
+
+    async fn reopen(&mut self) -> Result<(), Failure> {
+        self.is_reopened = true;
+        Ok(())
+    }
+}
+
+/// Returns every request of an intervention by `ops@bastion`, given these answers in turn, and its ending.
+fn conversation(command: Command, answers: &[Answer]) -> String {
+    let intervention = Intervention::new(command, "ops@bastion", AT.parse().unwrap());
+    let mut script = Script {
+        answers: answers.iter(),
+        requests: String::new(),
+        is_reopened: false,
+    };
+    let ended = intervention.run(&mut script).now_or_never().unwrap();
+    assert_eq!(script.answers.len(), 0, "answers are left over");
+    format!("{}{}\n", script.requests, ending(&ended))
 }
 
 /// Formats an operation with the relevant parts of its data.

@@ -11,8 +11,7 @@ use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{FilePattern, SourceFile, quoted};
 use treekeeper_sources::EncryptedFiles;
-
-use super::label::label;
+use treekeeper_treefile::Label;
 
 /// The maximum number of globs in all ACL rules of a file.
 const ACL_GLOBS_MAX: usize = 10_000;
@@ -129,7 +128,7 @@ pub(super) fn encrypted(
             suffix: suffix.map(Spanned::into_inner).unwrap_or_default(),
             // This is the directory of the repository file, which `settings_of` fills in later.
             beside: ".".to_owned(),
-            declared: label(file, files.span()),
+            declared: Label::new(file, files.span()),
         })
     };
     keys.into_iter().map(section).collect()

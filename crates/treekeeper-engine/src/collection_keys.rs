@@ -10,8 +10,6 @@ use treekeeper_model::{DesiredTree, SourceFile};
 use treekeeper_solr::DeclaredCollection;
 use treekeeper_treefile::{Diagnostic, Label};
 
-use super::label::label;
-
 /// The declared collections by name, each with its place.
 #[derive(Clone, Debug, Default)]
 pub struct Collections(BTreeMap<String, (DeclaredCollection, Label)>);
@@ -31,7 +29,7 @@ impl Collections {
             if all.contains_key(&name) {
                 return Err((format!("the collection {name} is declared twice"), span));
             }
-            all.insert(name, (collection, label(file, span)));
+            all.insert(name, (collection, Label::new(file, span)));
         }
         Ok(Collections(all))
     }
@@ -52,13 +50,8 @@ impl Collections {
     /// Warns of the configsets and schemas that the repository lacks.
     pub fn warnings(&self, desired: &DesiredTree) -> impl Iterator<Item = Diagnostic> {
         self.0.values().filter_map(|(collection, label)| {
-            Some(Diagnostic {
-                code: Code::MISSING_CONFIGSET,
-                message: collection.warning(desired)?,
-                primary: label.clone(),
-                secondary: None,
-                help: None,
-            })
+            let message = collection.warning(desired)?;
+            Some(Diagnostic::new(Code::MISSING_CONFIGSET, message, label.clone()))
         })
     }
 }

@@ -29,7 +29,6 @@ mod file_effects;
 mod file_values;
 mod git_thread;
 mod intervene;
-mod label;
 mod live;
 mod mounts;
 mod prefetch;

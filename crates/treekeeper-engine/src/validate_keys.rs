@@ -10,8 +10,7 @@ use treekeeper_formats::Format;
 use treekeeper_model::SourceFile;
 use treekeeper_model::protect::{GLOBS_MAX, Glob};
 use treekeeper_sources::validation::Rule;
-
-use super::label::label;
+use treekeeper_treefile::Label;
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.
 const RULES_MAX: usize = 1_000;
@@ -76,8 +75,8 @@ pub(super) fn rules(
                 .map(|it| glob("exclude", it))
                 .collect::<Result<_, _>>()?,
             format,
-            schema: schema.map(|schema| (schema.get_ref().clone(), label(file, schema.span()))),
-            declared: label(file, paths.span()),
+            schema: schema.map(|schema| (schema.get_ref().clone(), Label::new(file, schema.span()))),
+            declared: Label::new(file, paths.span()),
         })
     };
     keys.into_iter().map(rule).collect()

@@ -6,9 +6,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use treekeeper_model::SourceFile;
 use treekeeper_sources::validation::wildcard_warning;
-use treekeeper_treefile::Diagnostic;
-
-use super::label::label;
+use treekeeper_treefile::{Diagnostic, Label};
 
 /// The keys whose values are lists of globs.
 const KEYS: [&str; 6] = ["create_only", "exclude", "files", "ignore", "paths", "protect"];
@@ -20,7 +18,7 @@ pub(super) fn warnings(file: &Arc<SourceFile>, text: &str) -> Vec<Diagnostic> {
         collect(table.get_ref(), &mut globs);
     }
     globs.sort_by_key(|glob| glob.span().start);
-    let warning = |glob: Spanned<String>| wildcard_warning(glob.get_ref(), label(file, glob.span()));
+    let warning = |glob: Spanned<String>| wildcard_warning(glob.get_ref(), Label::new(file, glob.span()));
     globs.into_iter().filter_map(warning).collect()
 }
 

@@ -42,7 +42,7 @@ pub async fn remember_host<C: Client>(
             (Some(old), Some(data)) => write_entry(client, &path, data, old.stat.data_version()).await?,
             (None, Some(data)) => {
                 let request = creation(&path, &data, Kind::Open(Mode::Persistent));
-                match client.ask(&request).await? {
+                match client.send(&request).await? {
                     ZkReply::Created(_) => true,
                     ZkReply::Refused(_, OpFault::NodeExists) => false,
                     ZkReply::Refused(_, OpFault::NoNode) if create_directory(client, ROSTER_PATH).await? => {

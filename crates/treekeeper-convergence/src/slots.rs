@@ -223,7 +223,7 @@ async fn create<C: Client>(
     let open = Kind::Open(Mode::Persistent);
     let request = creation(path.as_str(), data, open);
 
-    match client.ask(&request).await? {
+    match client.send(&request).await? {
         ZkReply::Created(_) => return Ok(true),
         // The reply to an earlier try may have been lost: only this agent writes these data.
         ZkReply::Refused(_, OpFault::NodeExists) => {

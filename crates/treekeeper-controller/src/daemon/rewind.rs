@@ -16,7 +16,7 @@ use treekeeper_model::{NAMED_REVIEW_MAX, Problem, listed, printable};
 use treekeeper_report::conclusion::ActionState;
 use treekeeper_secrets::masked_reason;
 use treekeeper_status::observation::Records;
-use treekeeper_sync::exchange::{Client, ZkReply, ZkRequest};
+use treekeeper_sync::exchange::{Client, Transport, ZkReply, ZkRequest};
 use treekeeper_sync::intervention::Command;
 use treekeeper_sync::operation::Depth;
 
@@ -231,7 +231,7 @@ impl<P: Process> Daemon<P> {
             .ignored_znodes(self.last_state.commit.as_ref()?)
             .await?
         {
-            if let ZkReply::Stat(None, _) = session.ask(&ZkRequest::Stat(path.clone())).await.ok()? {
+            if let ZkReply::Stat(None, _) = session.send(&ZkRequest::Stat(path.clone())).await.ok()? {
                 missing.push(path);
             }
         }

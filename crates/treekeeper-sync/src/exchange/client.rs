@@ -47,11 +47,6 @@ pub trait Client: Transport {
     /// Waits until a broken connection is back, or the session has ended.
     async fn reconnected(&self);
 
-    /// Sends a request, again after each broken connection.
-    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error> {
-        self.send(request).await
-    }
-
     /// Sends a request once; `ZkReply::Lost` if the connection broke.
     async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error> {
         self.send_until(request, self.deadline()).await
@@ -60,7 +55,7 @@ pub trait Client: Transport {
     /// Waits until this session's server has every earlier write. Even a refused check passes through the leader.
     async fn await_leader(&self) -> Result<(), Self::Error> {
         let check = Op::Check(ZnodePath::fixed(STATE_PATH), DataVersion::ANY);
-        self.ask(&ZkRequest::Write(Multi::of_ops(vec![check])))
+        self.send(&ZkRequest::Write(Multi::of_ops(vec![check])))
             .await
             .map(drop)
     }
@@ -85,7 +80,7 @@ pub trait Client: Transport {
     /// Reads the data of two or more small znodes in one request. The only refusal that it returns as an answer is NoAuth.
     async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Found; N], Self::Error> {
         let request = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
-        let all: [Found; N] = match self.ask(&request).await? {
+        let all: [Found; N] = match self.send(&request).await? {
             ZkReply::Found(found) => found
                 .try_into()
                 .map_err(|found| refusal(self, &request, ZkReply::Found(found)))?,
@@ -109,7 +104,7 @@ pub trait Client: Transport {
     /// Returns a znode's stat; `None` if it is absent.
     async fn stat(&self, path: &str) -> Result<Option<Stat>, Self::Error> {
         let request = ZkRequest::Stat(ZnodePath::spelled(path));
-        match self.ask(&request).await? {
+        match self.send(&request).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
             reply => Err(refusal(self, &request, reply)),
         }
@@ -118,7 +113,7 @@ pub trait Client: Transport {
     /// Creates a znode and returns its path; `None` if it exists. Fails without its parent.
     async fn create(&self, path: &str, data: &[u8], kind: Kind) -> Result<Option<ZnodePath>, Self::Error> {
         let request = creation(path, data, kind);
-        match self.ask(&request).await? {
+        match self.send(&request).await? {
             ZkReply::Created(created) => Ok(Some(created.path)),
             ZkReply::Refused(_, OpFault::NodeExists) => Ok(None),
             reply => Err(refusal(self, &request, reply)),
@@ -128,7 +123,7 @@ pub trait Client: Transport {
     /// Writes a znode at a data version and returns its new stat; `None` if it is at another one, or absent.
     async fn set(&self, path: &str, data: &[u8], at: DataVersion) -> Result<Option<Stat>, Self::Error> {
         let request = ZkRequest::Set(ZnodePath::spelled(path), data.to_vec(), at);
-        match self.ask(&request).await? {
+        match self.send(&request).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
             ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => Ok(None),
             reply => Err(refusal(self, &request, reply)),
@@ -138,7 +133,7 @@ pub trait Client: Transport {
     /// Deletes a znode at any data version; returns whether it existed.
     async fn delete(&self, path: &str) -> Result<bool, Self::Error> {
         let request = ZkRequest::Delete(ZnodePath::spelled(path));
-        match self.ask(&request).await? {
+        match self.send(&request).await? {
             ZkReply::Done => Ok(true),
             ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
             reply => Err(refusal(self, &request, reply)),

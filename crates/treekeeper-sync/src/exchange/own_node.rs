@@ -50,7 +50,7 @@ pub async fn create_below_own<C: Client>(
     mode: Mode,
 ) -> Result<Option<ZnodePath>, C::Error> {
     let request = creation(path, data, Kind::Own(mode));
-    match client.ask(&request).await? {
+    match client.send(&request).await? {
         ZkReply::Created(created) => return Ok(Some(created.path)),
         ZkReply::Refused(_, OpFault::NodeExists) => return Ok(None),
         ZkReply::Refused(_, OpFault::NoNode) => {}
@@ -68,7 +68,7 @@ pub async fn create_below_own<C: Client>(
 /// Creates one of treekeeper's directories unless it exists; returns false if its parent is missing.
 pub async fn create_directory<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
     let request = ZkRequest::Create(NewNode::Persistent(ZnodePath::spelled(path), b"{}".to_vec()));
-    match client.ask(&request).await? {
+    match client.send(&request).await? {
         ZkReply::Created(_) | ZkReply::Refused(_, OpFault::NodeExists) => Ok(true),
         ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
         reply => Err(refusal(client, &request, reply)),

@@ -7,7 +7,9 @@ use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_plan::Plan;
 use treekeeper_sync::exchange::{Client as _, Pipeline, ZkReply, check_commitment};
-use treekeeper_sync::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
+use treekeeper_sync::operation::{
+    AbsentNodes, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer,
+};
 
 use super::acl_calls::set_acls;
 use super::guard::Guards;
@@ -103,16 +105,14 @@ fn dropped_scheme(session: &Session, plan: &Plan) -> Option<&'static str> {
         .find(|scheme| entries.clone().any(|entry| entry.scheme == *scheme))
 }
 
-/// Runs the server check: whether the server would accept every transaction. `hosts` and `state` are the data
-/// of those nodes if they are absent.
+/// Runs the server check: whether the server would accept every transaction.
 ///
 /// # Errors
 /// A lost session, the request deadline, a server that applies a transaction that it must refuse.
 pub async fn check_on_server(
     session: &Session,
-    hosts: Option<&Absent>,
-    state: Option<&[u8]>,
+    absent: &AbsentNodes,
     commitment: &Arc<Commitment>,
 ) -> Result<ServerCheckAnswer, ZkError> {
-    check_commitment(session, commitment, hosts, state, &unique_id()).await
+    check_commitment(session, commitment, absent, &unique_id()).await
 }

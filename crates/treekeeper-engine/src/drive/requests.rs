@@ -227,12 +227,7 @@ impl Shell for Driver<'_> {
     fn prepare(&mut self, absent: AbsentNodes) -> Pending<'_, ()> {
         let step = Step::new("creating any missing znodes that a sync needs");
         self.perform(step, async move |driver| {
-            Ok(zk::prepare(
-                &driver.connection.session,
-                absent.hosts.as_ref(),
-                absent.state.as_deref(),
-            )
-            .await?)
+            Ok(zk::prepare(&driver.connection.session, &absent).await?)
         })
     }
 
@@ -345,13 +340,7 @@ impl Shell for Driver<'_> {
         let step = Step::new("checking the plan on the server, with transactions that cannot commit")
             .showing("checking on the server", Amount::Uncounted);
         self.perform(step, async move |driver| {
-            Ok(zk::check_on_server(
-                &driver.connection.session,
-                absent.hosts.as_ref(),
-                absent.state.as_deref(),
-                &commitment,
-            )
-            .await?)
+            Ok(zk::check_on_server(&driver.connection.session, &absent, &commitment).await?)
         })
     }
 

@@ -22,8 +22,8 @@ use treekeeper_sync::exchange::{
     Transport, TreeReader, ZkReply, ZkRequest,
 };
 use treekeeper_sync::operation::{
-    BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
-    Timestamp,
+    AbsentNodes, BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey,
+    SyncOptions, Timestamp,
 };
 
 use super::ensemble::{Ensemble, READERS, address, revision};
@@ -224,8 +224,7 @@ impl<'a> Process<'a> {
             Request::Prepare { hosts, state } => {
                 finished(exchange::prepare(
                     &Direct::of(self),
-                    hosts.as_ref(),
-                    state.as_deref(),
+                    &AbsentNodes { hosts, state },
                 ))?;
                 Answer::Done
             }

@@ -18,8 +18,8 @@ use treekeeper_solr::{Znodes, baseline, read_indexes};
 use treekeeper_sync::exchange::{self, ConfiguredHosts, Expected, HeldLock, LastReading, WriteOutcome};
 use treekeeper_sync::intervention::{self, Command, Intervention, InterventionShell};
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Depth, Event, LockAnswer, Op, Operation, Outcome, Receipt, Scope, Store,
-    Survey, Timestamp,
+    AbsentNodes, CommitAnswer, Commitment, Depth, Event, LockAnswer, Op, Operation, Outcome, Receipt, Scope,
+    Store, Survey, Timestamp,
 };
 
 use super::exchange::Announced;
@@ -247,7 +247,7 @@ impl Driver<'_> {
                 self.drive.source.read(&revision, &rules, &mut self.expected)?
             }
             Request::Prepare { hosts, state } => {
-                exchange::prepare(session, hosts.as_ref(), state.as_deref()).await?;
+                exchange::prepare(session, &AbsentNodes { hosts, state }).await?;
                 Answer::Done
             }
             Request::AcquireLock(_, style) => self.acquire(style).await?,
@@ -277,10 +277,8 @@ impl Driver<'_> {
             } => {
                 world.count("plans that the server was asked about");
                 let id = world.draw(|random| random.hexadecimal(32));
-                let (hosts, state) = (hosts.as_ref(), state.as_deref());
-                Answer::ServerChecked(
-                    exchange::check_commitment(session, &commitment, hosts, state, &id).await?,
-                )
+                let absent = AbsentNodes { hosts, state };
+                Answer::ServerChecked(exchange::check_commitment(session, &commitment, &absent, &id).await?)
             }
             // Every simulated ACL admits every client.
             Request::CheckAccess(..) => Answer::Denied(Vec::new()),

@@ -8,7 +8,7 @@ use treekeeper_model::history::HISTORY_PATH;
 use treekeeper_model::lock_queue::{Queue, ZKTOOLS_ROOT};
 
 use super::{Fault, NewNode, Transport, ZkReply, ZkRequest, refusal};
-use crate::operation::{Absent, OpFault};
+use crate::operation::{Absent, AbsentNodes, OpFault};
 
 /// Data of treekeeper's own nodes while they are empty.
 const NOTHING: &[u8] = b"{}";
@@ -17,12 +17,8 @@ const NOTHING: &[u8] = b"{}";
 ///
 /// # Errors
 /// NoAuth, a missing chroot, a lost session, the request deadline.
-pub async fn prepare<T: Transport>(
-    session: &T,
-    hosts: Option<&Absent>,
-    state: Option<&[u8]>,
-) -> Result<(), T::Error> {
-    for (path, data) in absent_nodes(hosts, state) {
+pub async fn prepare<T: Transport>(session: &T, absent: &AbsentNodes) -> Result<(), T::Error> {
+    for (path, data) in absent_nodes(absent) {
         create_absent(session, path, &data).await?;
     }
     Ok(())
@@ -47,10 +43,10 @@ pub async fn prepare_queue<T: Transport>(session: &T, queue: Queue) -> Result<()
 }
 
 /// Returns the hosts' node and treekeeper's own with the data to create them with, parents first.
-pub(super) fn absent_nodes(hosts: Option<&Absent>, state: Option<&[u8]>) -> Vec<Absent> {
+pub(super) fn absent_nodes(absent: &AbsentNodes) -> Vec<Absent> {
     let node = |path: &'static str, data: &[u8]| (ZnodePath::fixed(path), data.to_vec());
-    let mut nodes: Vec<Absent> = hosts.cloned().into_iter().collect();
-    if let Some(data) = state {
+    let mut nodes: Vec<Absent> = absent.hosts.iter().cloned().collect();
+    if let Some(data) = &absent.state {
         nodes.extend([
             node(OWN_PATH, NOTHING),
             node(STATE_PATH, data),

@@ -13,7 +13,7 @@ use super::multi::Body;
 use super::prepare::{absent_nodes, exists};
 use super::transport::send_until_answered;
 use super::{Fault, Multi, Transport, ZkReply};
-use crate::operation::{Absent, Commitment, Op, ServerCheckAnswer};
+use crate::operation::{AbsentNodes, Commitment, Op, ServerCheckAnswer};
 
 /// How often one transaction is sent while the connection keeps breaking: nothing is applied, so retrying is
 /// safe.
@@ -21,20 +21,18 @@ const TRIES_MAX: usize = 20;
 
 /// Checks the transactions of a commitment one after another, until one would be refused.
 ///
-/// `hosts` and `state` are the data of those nodes if they may be missing; the first transaction is checked as if it
-/// created them. `id` is unique.
+/// The first transaction is checked as if it created the absent znodes. `id` is unique.
 ///
 /// # Errors
 /// A lost session, the request deadline, a server that applies a transaction that it must refuse.
 pub async fn check_commitment<T: Transport>(
     session: &T,
     commitment: &Arc<Commitment>,
-    hosts: Option<&Absent>,
-    state: Option<&[u8]>,
+    absent: &AbsentNodes,
     id: &str,
 ) -> Result<ServerCheckAnswer, T::Error> {
     let mut creates = Vec::new();
-    for (path, data) in absent_nodes(hosts, state) {
+    for (path, data) in absent_nodes(absent) {
         if !exists(session, &path).await? {
             creates.push(Op::Create(path, data));
         }

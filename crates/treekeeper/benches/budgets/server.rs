@@ -12,7 +12,8 @@ use treekeeper_secrets::SecretNames;
 use treekeeper_session::{self as zk, HeldLock, ReadMethod, Session, SessionOptions};
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions, Timestamp,
+    AbsentNodes, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions,
+    Timestamp,
 };
 use treekeeper_testkit::launcher::ZooKeeper;
 
@@ -159,9 +160,7 @@ async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commi
                 validated: Default::default(),
             },
             Step::Prepare { hosts, state } => {
-                zk::prepare(session, hosts.as_ref(), state.as_deref())
-                    .await
-                    .unwrap();
+                zk::prepare(session, &AbsentNodes { hosts, state }).await.unwrap();
                 Answer::Done
             }
             Step::AcquireLock(wait, _) => {

@@ -19,7 +19,7 @@ use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::transactions::Assembler;
 use crate::operation::{
-    Absent, CheckOutcome, Commitment, Op, OpFault, Refusal, ServerCheckAnswer, Transaction,
+    AbsentNodes, CheckOutcome, Commitment, Op, OpFault, Refusal, ServerCheckAnswer, Transaction,
 };
 
 /// Asks the server whether it would accept the plan.
@@ -35,7 +35,7 @@ pub(crate) async fn check(
     let now = run.shell.now();
     let absent = reading.absent_nodes(now);
     let mut reading = reading.clone();
-    reading.cluster = prepared(reading.cluster, absent.hosts.as_ref(), absent.state.as_deref());
+    reading.cluster = prepared(reading.cluster, &absent);
     let lock = Lock {
         candidates: candidates_like(reading.policy.lock),
         ..Lock::default()
@@ -122,8 +122,9 @@ fn candidates_like(lock: LockStyle) -> Vec<ZnodePath> {
 }
 
 /// Returns the cluster as it would be after the absent znodes are created.
-fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) -> ClusterReading {
+fn prepared(read: ClusterReading, absent: &AbsentNodes) -> ClusterReading {
     let new = DataVersion(0);
+    let hosts = absent.hosts.as_ref();
     // A missing `/treekeeper/roots` would be created as an empty JSON object.
     let empty_roots = |reading: StateReading| match reading.state() {
         Some(state) if state.roots_version.is_some() => reading,
@@ -143,7 +144,7 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
         is_history_gone: false,
         hosts_path: read.hosts_path,
         other_hosts: read.other_hosts,
-        state: match (read.state, state) {
+        state: match (read.state, &absent.state) {
             (Observed::Known(StateNode::Absent), Some(data)) => {
                 empty_roots(StateReading::new(data, new, Zxid(0)))
             }

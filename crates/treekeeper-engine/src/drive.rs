@@ -16,8 +16,8 @@ use treekeeper_session::{self as zk, ExpectedChildren};
 use treekeeper_sources::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
-    CommitAnswer, Commitment, Depth, Evaluation, Event, Fetched, KnownCommits, LockAnswer, Mode, Outcome,
-    Receipt, Restricted, Scope, Timestamp,
+    CommitAnswer, Commitment, Depth, Evaluation, Event, Fetched, FilesRequest, KnownCommits, LockAnswer,
+    Mode, Outcome, Receipt, Restricted, Scope, Timestamp,
 };
 
 use super::after_operation::{check_backup_access, note_missed, restricted};
@@ -189,14 +189,8 @@ impl Driver<'_> {
     }
 
     /// Reads the files, and meanwhile prefetches the part of the tree that will most likely be requested.
-    async fn evaluate(
-        &mut self,
-        revision: Revision,
-        path: Option<String>,
-        rules: Arc<Rules>,
-        prefetch: Scope,
-    ) -> Result<Evaluation, Failure> {
-        self.prefetch_without_files(&prefetch);
+    async fn evaluate(&mut self, request: FilesRequest) -> Result<Evaluation, Failure> {
+        self.prefetch_without_files(&request.prefetch);
         let is_read = self.prefetch.as_ref().is_none_or(Prefetch::is_finished);
         // While the prefetch runs, its progress is shown.
         let progress = if is_read {
@@ -205,21 +199,22 @@ impl Driver<'_> {
             Arc::default()
         };
 
-        let is_target = self.fetched.as_ref() == Some(&revision);
+        let is_target = self.fetched.as_ref() == Some(&request.revision);
         if is_target {
-            self.rules = Arc::clone(&rules);
+            self.rules = Arc::clone(&request.rules);
         }
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         // A cached tree saves starting the git thread. The lookup covers only the configured directory, which
         // `path` overrides.
-        let known = match path {
+        let known = match request.path {
             None => git
                 .idle()
-                .and_then(|source| source.cached_tree(&revision, &rules)),
+                .and_then(|source| source.cached_tree(&request.revision, &request.rules)),
             Some(_) => None,
         };
-        let read =
-            move |source: &mut RepositorySource| source.read_desired_at(path, &revision, &rules, &progress);
+        let read = move |source: &mut RepositorySource| {
+            source.read_desired_at(request.path, &request.revision, &request.rules, &progress)
+        };
         let read = match known {
             Some(known) => Ok(known),
             None => git.run(read).await?,
@@ -229,7 +224,7 @@ impl Driver<'_> {
         if is_target && let Ok(files) = &read {
             self.expected_children.complete(&files.desired.tree);
             self.desired = Some(DesiredTree::clone(&files.desired));
-            self.prefetch(prefetch);
+            self.prefetch(request.prefetch);
         }
         self.trees
             .extend(read.iter().map(|files| Arc::clone(&files.desired)));

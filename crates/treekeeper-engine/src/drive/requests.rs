@@ -193,34 +193,20 @@ impl Shell for Driver<'_> {
     }
 
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation> {
-        let FilesRequest {
-            revision,
-            path,
-            rules,
-            was_deployed,
-            is_in_history,
-            prefetch,
-        } = request;
-        let step = Step::new(format!("reading the tree files of {revision:.12}"))
+        let step = Step::new(format!("reading the tree files of {:.12}", request.revision))
             .showing("reading znodes", Amount::Unknown);
         self.perform(step, async move |driver| {
             // The configured rules come first, because cached commits were read with them.
-            let read = driver
-                .evaluate(
-                    revision.clone(),
-                    path.clone(),
-                    Arc::clone(&rules),
-                    prefetch.clone(),
-                )
-                .await?;
-            if read.is_ok() || !was_deployed {
+            let read = driver.evaluate(request.clone()).await?;
+            if read.is_ok() || !request.was_deployed {
                 return Ok(read);
             }
-            let mut lenient = rules.without_write_limits();
-            if is_in_history {
+            let mut lenient = request.rules.without_write_limits();
+            if request.is_in_history {
                 lenient = lenient.without_budget();
             }
-            driver.evaluate(revision, path, Arc::new(lenient), prefetch).await
+            let rules = Arc::new(lenient);
+            driver.evaluate(FilesRequest { rules, ..request }).await
         })
     }
 

@@ -2,23 +2,17 @@
 
 use std::future::ready;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::FutureExt;
-use treekeeper_model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, ZnodePath, phrase};
-use treekeeper_plan::acls::FoundAcl;
+use treekeeper_model::{Failure, LiveTree, Relation, Revision, ZnodePath, phrase};
 use treekeeper_plan::snapshot::Snapshot;
 use treekeeper_plan::{Change, Plan};
-use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sources::Rules;
-use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
-    AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
-    Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer, Shell,
-    Store, Survey, Timestamp,
+    Depth, Evaluation, Event, Fetched, FilesRequest, KnownCommits, OnlineShell, Pending, Receipt, Scope,
+    Shell, Timestamp,
 };
 
 use super::annotate::annotate;
@@ -115,14 +109,6 @@ impl Shell for Offline<'_> {
         )
     }
 
-    fn prepare(&mut self, _: AbsentNodes) -> Pending<'_, ()> {
-        needs_server("prepare nodes")
-    }
-
-    fn acquire_lock(&mut self, _: Duration, _: Option<LockStyle>, _: Scope) -> Pending<'_, LockAnswer> {
-        needs_server("take the lock")
-    }
-
     fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
         answer(
             self.snapshot
@@ -131,71 +117,13 @@ impl Shell for Offline<'_> {
         )
     }
 
-    fn read_collections(&mut self, _: Reads) -> Pending<'_, Znodes> {
-        needs_server("read Solr's collections")
-    }
-
-    fn read_indexes(&mut self, _: IndexQuery) -> Pending<'_, Indexes> {
-        needs_server("query Solr")
-    }
-
-    fn read_baseline(&mut self, _: Vec<Probe>) -> Pending<'_, Baseline> {
-        needs_server("query Solr")
-    }
-
-    fn survey(&mut self, _: Scope) -> Pending<'_, Survey> {
-        needs_server("survey")
-    }
-
-    fn read_acls(&mut self, _: Vec<ZnodePath>) -> Pending<'_, Vec<FoundAcl>> {
-        needs_server("read ACLs")
-    }
-
-    fn approve(&mut self, _: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>> {
-        needs_server("run before_sync commands")
-    }
-
-    fn read_pauses(&mut self) -> Pending<'_, Observed<Pauses>> {
-        needs_server("read the pauses")
-    }
-
-    fn read_store(&mut self, _: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>> {
-        needs_server("read the backups")
-    }
-
-    fn commit(&mut self, _: Arc<Commitment>) -> Pending<'_, CommitAnswer> {
-        needs_server("commit")
-    }
-
-    fn check_on_server(&mut self, _: AbsentNodes, _: Arc<Commitment>) -> Pending<'_, ServerCheckAnswer> {
-        needs_server("check on the server")
-    }
-
-    fn check_access(&mut self, _: Arc<Plan>, _: usize) -> Pending<'_, Vec<Denial>> {
-        needs_server("check access")
-    }
-
-    fn barrier(&mut self) -> Pending<'_, BarrierAnswer> {
-        needs_server("barrier")
-    }
-
-    fn reopen(&mut self) -> Pending<'_, ClusterReading> {
-        needs_server("reopen")
-    }
-
-    fn release(&mut self) -> Pending<'_, ()> {
-        needs_server("release")
+    fn online(&mut self) -> Result<&mut dyn OnlineShell, Failure> {
+        Err(Failure::new("a snapshot can be used only to plan"))
     }
 }
 
 fn answer<'a, T: 'a>(result: Result<T, Failure>) -> Pending<'a, T> {
     Box::pin(ready(result))
-}
-
-fn needs_server<'a, T: 'a>(action: &str) -> Pending<'a, T> {
-    answer(Err(Failure::new(format!(
-        "a snapshot can be used only to plan, not to {action}"
-    ))))
 }
 
 fn not_in_snapshot(lacking: &ZnodePath) -> Failure {

@@ -19,8 +19,8 @@ use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, AclLineage, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth,
-    Evaluation, Event, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, Pending, Scope,
-    ServerCheckAnswer, Shell, Store, Survey, Timestamp,
+    Evaluation, Event, Fetched, FilesRequest, KnownCommits, LineageQuery, LockAnswer, OnlineShell, Pending,
+    Scope, ServerCheckAnswer, Shell, Store, Survey, Timestamp,
 };
 
 use super::Driver;
@@ -210,6 +210,29 @@ impl Shell for Driver<'_> {
         })
     }
 
+    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
+        let amount = self
+            .desired
+            .as_ref()
+            .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len()));
+        let step = Step::new(describe_scope(&scope)).showing("reading znodes", amount);
+        self.perform(step, async move |driver| Ok(driver.read_live(scope).await?))
+    }
+
+    fn read_lineage(&mut self, query: LineageQuery) -> Pending<'_, AclLineage> {
+        let step = Step::new("reading the ACLs around the znodes to create and to delete")
+            .showing("reading ACLs", Amount::Known(query.live.len()));
+        self.perform(step, async move |driver| {
+            Ok(zk::read_lineage(&driver.connection.session, query).await?)
+        })
+    }
+
+    fn online(&mut self) -> Result<&mut dyn OnlineShell, Failure> {
+        Ok(self)
+    }
+}
+
+impl OnlineShell for Driver<'_> {
     fn prepare(&mut self, absent: AbsentNodes) -> Pending<'_, ()> {
         let step = Step::new("creating any missing znodes that a sync needs");
         self.perform(step, async move |driver| {
@@ -229,15 +252,6 @@ impl Shell for Driver<'_> {
         self.perform(step, async move |driver| {
             driver.acquire(wait, style, prefetch).await
         })
-    }
-
-    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
-        let amount = self
-            .desired
-            .as_ref()
-            .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len()));
-        let step = Step::new(describe_scope(&scope)).showing("reading znodes", amount);
-        self.perform(step, async move |driver| Ok(driver.read_live(scope).await?))
     }
 
     fn read_collections(&mut self, reads: Reads) -> Pending<'_, Znodes> {
@@ -276,14 +290,6 @@ impl Shell for Driver<'_> {
             .showing("reading ACLs", Amount::Known(paths.len()));
         self.perform(step, async move |driver| {
             Ok(zk::found_acls(&driver.connection.session, &paths).await?)
-        })
-    }
-
-    fn read_lineage(&mut self, query: LineageQuery) -> Pending<'_, AclLineage> {
-        let step = Step::new("reading the ACLs around the znodes to create and to delete")
-            .showing("reading ACLs", Amount::Known(query.live.len()));
-        self.perform(step, async move |driver| {
-            Ok(zk::read_lineage(&driver.connection.session, query).await?)
         })
     }
 

@@ -91,7 +91,7 @@ pub(crate) async fn check_pauses(
         return Ok(());
     }
 
-    let pauses = run.shell.read_pauses().await?;
+    let pauses = run.shell.online()?.read_pauses().await?;
     let commit = deployment.versions.deployed_revision();
     match automatic.refusal(&commit, &reading.cluster, &pauses) {
         Some(paused) => Err(Blocker::Withheld(paused).into()),

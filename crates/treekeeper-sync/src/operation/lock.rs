@@ -84,6 +84,7 @@ pub async fn acquire(run: &mut Run<'_>, reading: &Reading<'_>, subject: &Subject
     let requested_at = run.shell.now();
     match run
         .shell
+        .online()?
         .acquire_lock(reading.operation.context.lock_wait, style, prefetch)
         .await?
     {
@@ -190,7 +191,7 @@ async fn relate_again(
 async fn prepare(run: &mut Run<'_>, reading: &Reading<'_>) -> Result<(), End> {
     let absent = reading.absent_nodes(run.shell.now());
     if absent.hosts.is_some() || absent.state.is_some() {
-        run.shell.prepare(absent).await?;
+        run.shell.online()?.prepare(absent).await?;
     }
     Ok(())
 }

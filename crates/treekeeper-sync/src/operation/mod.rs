@@ -61,7 +61,7 @@ pub use types::restricted::Restricted;
 pub use types::results::{Before, CommitFiles, CommitOrigin, Gates, Guidance, PlanChecks, Preview, Writes};
 pub use types::saving::{Backup, BackupRules, Store, Unsaved};
 pub use types::scope::Scope;
-pub use types::shell::{Absent, AbsentNodes, Depth, FilesRequest, Pending, Shell};
+pub use types::shell::{Absent, AbsentNodes, Depth, FilesRequest, OnlineShell, Pending, Shell};
 pub(crate) use types::stale::PREVIEW_OUTDATED;
 pub use types::stale::Stale;
 

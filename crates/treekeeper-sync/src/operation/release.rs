@@ -27,18 +27,18 @@ pub(crate) async fn release(
     }
 
     run.shell.begin_cleanup();
+    let Ok(shell) = run.shell.online() else { return };
     if progress.store_changes.is_ahead
-        && let Ok(Ok(store)) = run.shell.read_store(Vec::new()).await
+        && let Ok(Ok(store)) = shell.read_store(Vec::new()).await
     {
         let deletes = discard_unused_backup(&store, &reading.cluster, progress);
         if !deletes.is_empty() {
-            let _ = run
-                .shell
+            let _ = shell
                 .commit(progress.own_transactions(&lock, deletes, BTreeMap::new()))
                 .await;
         }
     }
-    let _ = run.shell.release().await;
+    let _ = shell.release().await;
 }
 
 /// Returns the deletions of the operation's backup, if the operation has overwritten nothing.

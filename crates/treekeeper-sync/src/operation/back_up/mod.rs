@@ -143,7 +143,11 @@ async fn check_access(
     request_bytes: usize,
     progress: &Progress<'_>,
 ) -> Result<(), End> {
-    let mut denied = run.shell.check_access(Arc::clone(plan), request_bytes).await?;
+    let mut denied = run
+        .shell
+        .online()?
+        .check_access(Arc::clone(plan), request_bytes)
+        .await?;
     // These znodes get an ACL that lets us write before their data are written.
     denied.retain(|denial| plan.acls.change_at(&denial.path).is_none());
     if denied.is_empty() {
@@ -219,6 +223,7 @@ async fn send_own(
     progress.sent = Some(Arc::clone(&commitment));
     let answer = run
         .shell
+        .online()?
         .commit(commitment)
         .await
         .map_err(|_| Setback::SessionLost)?;

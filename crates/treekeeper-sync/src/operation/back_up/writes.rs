@@ -38,7 +38,7 @@ pub async fn prepare(
                 .map(|(original, ..)| original.path.clone()),
         );
     }
-    let store = run.shell.read_store(paths).await?;
+    let store = run.shell.online()?.read_store(paths).await?;
 
     let secret = subject
         .deployment(reading)

@@ -29,7 +29,8 @@ pub(crate) async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, pro
     if paths.is_empty() {
         return;
     }
-    match run.shell.read_acls(paths).await {
+    let Ok(shell) = run.shell.online() else { return };
+    match shell.read_acls(paths).await {
         Ok(read) => warn_of_changed_acls(plan, &read, &mut run.receipt),
         Err(failure) => run.receipt.warn_once(format!(
             "the plan was applied but could not be verified: {failure}"

@@ -36,8 +36,12 @@ pub(crate) async fn read_after_barrier(
     lock: &mut Lock,
     progress: &mut Progress<'_>,
 ) -> Result<(), Setback> {
-    let BarrierAnswer { holds_lock, cluster } =
-        run.shell.barrier().await.map_err(|_| Setback::SessionLost)?;
+    let BarrierAnswer { holds_lock, cluster } = run
+        .shell
+        .online()?
+        .barrier()
+        .await
+        .map_err(|_| Setback::SessionLost)?;
     lock.is_lost = !holds_lock;
 
     if let Goal::Edit(edit) = &reading.operation.goal {
@@ -87,7 +91,7 @@ pub(crate) async fn read_on_new_session(
     progress: &mut Progress<'_>,
 ) -> Result<(), Setback> {
     lock.is_lost = true;
-    let cluster = run.shell.reopen().await.map_err(|failure| {
+    let cluster = run.shell.online()?.reopen().await.map_err(|failure| {
         End::with(Outcome::Unknown(
             Failure::new(format!("it is unknown whether the plan was applied: {failure}"))
                 .with_code(Code::OUTCOME_UNKNOWN)

@@ -30,6 +30,7 @@ pub(crate) async fn send(
     progress.sent = Some(Arc::clone(&commitment));
     let answer = run
         .shell
+        .online()?
         .commit(Arc::clone(&commitment))
         .await
         .map_err(|_| Setback::SessionLost)?;
@@ -99,7 +100,7 @@ async fn check_rejection(
     let Some(operation) = operation else {
         // ClickHouse Keeper can deny a transaction without saying which operation is at fault.
         if cause == OpFault::NoAuth {
-            return Err(progress.denied(&run.shell.check_access(plan, 0).await?));
+            return Err(progress.denied(&run.shell.online()?.check_access(plan, 0).await?));
         }
         return Err(server_refusal("the plan", &cause));
     };
@@ -136,7 +137,7 @@ async fn check_rejection(
             let mut denied = if is_known {
                 Vec::new()
             } else {
-                run.shell.check_access(plan, 0).await?
+                run.shell.online()?.check_access(plan, 0).await?
             };
             if denied.is_empty() {
                 denied.push(Denial::of(Right::Write, &place));

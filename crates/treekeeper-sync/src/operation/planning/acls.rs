@@ -111,7 +111,7 @@ pub(crate) async fn check(
     };
 
     if let Some(scope) = planner.survey_scope(plan, live, &lineage) {
-        let survey = run.shell.survey(scope).await?;
+        let survey = run.shell.online()?.survey(scope).await?;
         planner.identify(survey.session);
         let targets = match deployment {
             Some(deployment) => {
@@ -121,7 +121,7 @@ pub(crate) async fn check(
         };
 
         let reads = planner.reads(plan, targets);
-        let found = run.shell.read_acls(reads.paths()).await?;
+        let found = run.shell.online()?.read_acls(reads.paths()).await?;
         planner.add_changes(plan, live, reads, found);
     }
 

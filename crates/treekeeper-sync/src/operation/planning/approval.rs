@@ -25,7 +25,11 @@ pub async fn approve(
     }
     let effect = &mut checked.solr.effect;
     if !effect.owed.is_empty() && operation.may_reload() {
-        let baseline = run.shell.read_baseline(take(&mut effect.probes)).await?;
+        let baseline = run
+            .shell
+            .online()?
+            .read_baseline(take(&mut effect.probes))
+            .await?;
         effect.note_baseline(&baseline);
         run.receipt.note_once(effect.untried_notes(&baseline));
         run.receipt.note_once(baseline.notes);
@@ -57,7 +61,7 @@ pub async fn approve(
             ..run.receipt.clone()
         },
     });
-    if let Some(veto) = run.shell.approve(approval).await? {
+    if let Some(veto) = run.shell.online()?.approve(approval).await? {
         return Err(veto.into());
     }
 
@@ -77,7 +81,7 @@ async fn find_recreated(run: &mut Run<'_>, plan: &Plan) -> Result<Option<ZnodePa
     }
 
     // The stats come with the ACLs.
-    let found = run.shell.read_acls(paths).await?;
+    let found = run.shell.online()?.read_acls(paths).await?;
     for ((path, czxid), found) in relied_on(plan).zip(found) {
         let is_recreated = match found {
             FoundAcl::Present(now) => now.czxid != czxid,

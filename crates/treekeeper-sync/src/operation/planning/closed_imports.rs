@@ -33,12 +33,13 @@ pub(crate) async fn check(
         return Ok(Vec::new());
     }
 
-    let session = run.shell.survey(Scope::default()).await?.session;
+    let session = run.shell.online()?.survey(Scope::default()).await?.session;
     // A server that cannot report identities has accepted our credentials.
     let has_identity = session.is_none_or(|all| all.iter().any(Identity::is_authenticated));
     let paths: BTreeSet<&ZnodePath> = writes.iter().map(|it| &it.existing).collect();
     let found = run
         .shell
+        .online()?
         .read_acls(paths.iter().copied().cloned().collect())
         .await?;
     let readable = paths

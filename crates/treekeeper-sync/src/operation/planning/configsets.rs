@@ -85,7 +85,7 @@ pub(crate) async fn check(
             return Ok(SolrCheck::new(effect, None, &mut run.receipt));
         };
 
-        let read = run.shell.read_collections(reads).await?;
+        let read = run.shell.online()?.read_collections(reads).await?;
         let effect = changed.effect(live, &read, &check_rules(reading, deployment, plan));
         if !deployment.is_some_and(|it| it.keep_used_configsets(plan, &effect.broken, &mut run.receipt)) {
             break effect;
@@ -111,7 +111,7 @@ pub(crate) async fn check(
         if operation.options.admission.is_poll && !progress.replans.needs_fresh_indexes {
             query.polled = deployment.map(|it| it.target.revision.clone());
         }
-        indexes = Some(run.shell.read_indexes(query).await?);
+        indexes = Some(run.shell.online()?.read_indexes(query).await?);
     }
     Ok(SolrCheck::new(effect, indexes.as_ref(), &mut run.receipt))
 }

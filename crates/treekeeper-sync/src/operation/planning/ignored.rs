@@ -104,7 +104,10 @@ async fn absent_among(paths: Vec<ZnodePath>, run: &mut Run<'_>) -> Result<Vec<Zn
     if paths.is_empty() {
         return Ok(paths);
     }
-    let acls = match run.shell.read_acls(paths.clone()).await {
+    let Ok(shell) = run.shell.online() else {
+        return Ok(Vec::new());
+    };
+    let acls = match shell.read_acls(paths.clone()).await {
         Ok(acls) => acls,
         Err(failure) if failure.kind == FailureKind::Error => return Ok(Vec::new()),
         Err(failure) => return Err(failure.into()),

@@ -56,13 +56,18 @@ pub(crate) async fn check(
         // The server applies nothing, so it would reject a change that depends on an earlier batch.
         _ => independent(&whole),
     });
-    let answer = run.shell.check_on_server(absent, Arc::clone(&sent)).await?;
+    let answer = run
+        .shell
+        .online()?
+        .check_on_server(absent, Arc::clone(&sent))
+        .await?;
     let mut refusal = refusal_of(answer, &sent);
 
     // The server stops at the first denial and does not see dependent changes; the ACLs show the rest.
     if sent.transactions().len() > 1 || refusal.as_ref().is_some_and(|it| it.cause == OpFault::NoAuth) {
         let denied = run
             .shell
+            .online()?
             .check_access(Arc::clone(&checked.plan), assembler.largest_request(&sent))
             .await?;
         match &mut refusal {

@@ -17,7 +17,7 @@ use futures_util::future::LocalBoxFuture;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{LiveTree, Observed, Relation, Revision, SourceFile, ZnodePath};
+use treekeeper_model::{Failure, LiveTree, Observed, Relation, Revision, SourceFile, ZnodePath};
 use treekeeper_plan::acls::FoundAcl;
 use treekeeper_plan::{DiffCache, Plan};
 use treekeeper_solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
@@ -26,8 +26,8 @@ use treekeeper_sources::{self as layer, Rules};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
-    Fetched, FilesRequest, KnownCommits, LockAnswer, Operation, Pending, Receipt, Scope, ServerCheckAnswer,
-    Shell, Store, Survey, Timestamp, ValidFiles,
+    Fetched, FilesRequest, KnownCommits, LockAnswer, OnlineShell, Operation, Pending, Receipt, Scope,
+    ServerCheckAnswer, Shell, Store, Survey, Timestamp, ValidFiles,
 };
 
 pub use messages::{Answer, Request};
@@ -203,6 +203,19 @@ impl Shell for MailboxShell {
         )
     }
 
+    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
+        self.ask(Request::Observe(scope), |answer| match answer {
+            Answer::Observed(tree) => *tree,
+            other => unexpected(&other),
+        })
+    }
+
+    fn online(&mut self) -> Result<&mut dyn OnlineShell, Failure> {
+        Ok(self)
+    }
+}
+
+impl OnlineShell for MailboxShell {
     fn prepare(&mut self, absent: AbsentNodes) -> Pending<'_, ()> {
         self.ask(
             Request::Prepare {
@@ -224,13 +237,6 @@ impl Shell for MailboxShell {
     ) -> Pending<'_, LockAnswer> {
         self.ask(Request::AcquireLock(wait, style), |answer| match answer {
             Answer::Lock(answer) => answer,
-            other => unexpected(&other),
-        })
-    }
-
-    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
-        self.ask(Request::Observe(scope), |answer| match answer {
-            Answer::Observed(tree) => *tree,
             other => unexpected(&other),
         })
     }

@@ -64,6 +64,24 @@ pub trait Shell {
     /// Reads and evaluates the files of a commit.
     fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation>;
 
+    /// Reads a scope. Absent znodes are left out, and ancestors have neither their data nor their other children.
+    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree>;
+
+    /// Reads the current and the remembered ACLs around a plan's creates and deletes. A shell in which no client sets
+    /// an ACL by hand need not.
+    fn read_lineage(&mut self, _query: LineageQuery) -> Pending<'_, AclLineage> {
+        Box::pin(async { Ok(AclLineage::default()) })
+    }
+
+    /// Returns the requests that a snapshot cannot answer.
+    ///
+    /// # Errors
+    /// Fails if this shell only plans against a snapshot.
+    fn online(&mut self) -> Result<&mut dyn OnlineShell, Failure>;
+}
+
+/// The requests of a [`Shell`] that need ZooKeeper, Solr or the operator's commands.
+pub trait OnlineShell {
     /// Creates `/hosts` and treekeeper's own znodes, if they are absent.
     fn prepare(&mut self, absent: AbsentNodes) -> Pending<'_, ()>;
 
@@ -75,9 +93,6 @@ pub trait Shell {
         style: Option<LockStyle>,
         prefetch: Scope,
     ) -> Pending<'_, LockAnswer>;
-
-    /// Reads a scope. Absent znodes are left out, and ancestors have neither their data nor their other children.
-    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree>;
 
     /// Reads Solr's live nodes, collections and changed configsets, bypassing any cache.
     fn read_collections(&mut self, reads: Reads) -> Pending<'_, Znodes>;
@@ -94,12 +109,6 @@ pub trait Shell {
 
     /// Reads the ACLs of these znodes, in their order.
     fn read_acls(&mut self, paths: Vec<ZnodePath>) -> Pending<'_, Vec<FoundAcl>>;
-
-    /// Reads the current and the remembered ACLs around a plan's creates and deletes. A shell in which no client sets
-    /// an ACL by hand need not.
-    fn read_lineage(&mut self, _query: LineageQuery) -> Pending<'_, AclLineage> {
-        Box::pin(async { Ok(AclLineage::default()) })
-    }
 
     /// Runs the operator's commands on a plan, and returns the first refusal.
     fn approve(&mut self, approval: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>>;

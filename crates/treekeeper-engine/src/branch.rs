@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_controller::Mirrored;
-use treekeeper_git::failure;
 use treekeeper_model::{Failure, Revision};
 use treekeeper_promotion::{Branch, Divergence};
 
@@ -25,14 +24,12 @@ pub async fn branch(
 ) -> Result<Option<Branch>, Failure> {
     let fetch = move |source: &mut RepositorySource| {
         let mirror = source.mirror()?;
-        if known.is_some() && mirror.poll_tip().map_err(failure)? == known {
+        if known.is_some() && mirror.poll_tip()? == known {
             return Ok(None);
         }
-        mirror.fetch().map_err(failure)?;
-        let tip = mirror.resolve(None).map_err(failure)?;
-        Ok(Some(Branch::new(
-            mirror.ancestors(&tip, COMMITS_MAX).map_err(failure)?,
-        )))
+        mirror.fetch()?;
+        let tip = mirror.resolve(None)?;
+        Ok(Some(Branch::new(mirror.ancestors(&tip, COMMITS_MAX)?)))
     };
     GitThread::new(source).run_until_cancelled(fetch, cancel).await
 }
@@ -46,8 +43,7 @@ pub async fn branch_at(
     tip: Revision,
     cancel: &CancellationToken,
 ) -> Result<Branch, Failure> {
-    let list =
-        move |source: &mut RepositorySource| source.mirror()?.ancestors(&tip, COMMITS_MAX).map_err(failure);
+    let list = move |source: &mut RepositorySource| Ok(source.mirror()?.ancestors(&tip, COMMITS_MAX)?);
     GitThread::new(source)
         .run_until_cancelled(list, cancel)
         .await
@@ -65,8 +61,8 @@ pub fn divergence(
 ) -> Result<Divergence, Failure> {
     let mirror = source.mirror()?;
     let mut newer = BTreeSet::new();
-    if mirror.count_between(removed, &tip).map_err(failure)?.is_some() {
-        newer.extend(mirror.between(removed, &tip, COMMITS_MAX).map_err(failure)?);
+    if mirror.count_between(removed, &tip)?.is_some() {
+        newer.extend(mirror.between(removed, &tip, COMMITS_MAX)?);
     }
     Ok(Divergence { tip, newer })
 }

@@ -6,9 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_git::{
-    CommitFiles, Entry, GitError, Mirror, ReadLimits, TreeFiles, failure, is_settings_file,
-};
+use treekeeper_git::{CommitFiles, Entry, GitError, Mirror, ReadLimits, TreeFiles, is_settings_file};
 use treekeeper_model::{DesiredTree, Failure, Revision, SourceFile};
 use treekeeper_sources::validation::{Checks, ValidationSummary};
 use treekeeper_sources::{
@@ -150,7 +148,7 @@ impl CommitReader<'_> {
         let listed = self
             .mirror
             .list_files(self.revision, &self.limits)
-            .map_err(failure)?;
+            .map_err(Failure::from)?;
         let listing = Listing::new(listed, &settings.mounts);
         Ok(CommitTree {
             validated: checks.validated(&desired, &settings.warnings),
@@ -178,7 +176,7 @@ impl CommitReader<'_> {
             is_reference: true,
         };
         let vault = self.decrypters.vault(&settings.encrypted);
-        evaluator.evaluate(self, vault).map_err(failure)
+        Ok(evaluator.evaluate(self, vault)?)
     }
 }
 
@@ -202,7 +200,7 @@ pub(super) fn read_files_and_settings(
     revision: &Revision,
     limits: &ReadLimits,
 ) -> Result<(Vec<SourceFile>, RepositorySettings), Failure> {
-    let files = mirror.read(revision, limits).map_err(failure)?;
+    let files = mirror.read(revision, limits)?;
     let is_settings = |file: &SourceFile| is_settings_file(file.name.as_bytes());
     let (settings, files) = files.into_iter().partition(is_settings);
     Ok((files, settings_of(settings, revision)?))

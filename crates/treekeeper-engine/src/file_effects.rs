@@ -5,9 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_git::{
-    Changed, CommitFiles, Entry, EntryChange, FileSource, failure, is_layer_file, is_tree_file,
-};
+use treekeeper_git::{Changed, CommitFiles, Entry, EntryChange, FileSource, is_layer_file, is_tree_file};
 use treekeeper_model::file_path::{below, spelled};
 use treekeeper_model::{Failure, Layout, Mount, Revision, SourceFile};
 use treekeeper_sources::{FileChange, LaterDefinitions, MountSources, Rules, are_leaves_overridden};
@@ -296,7 +294,7 @@ impl Comparison<'_> {
         let limits = self.source.limits().clone();
         let mut files = CommitFiles::new(self.source.mirror()?, revision, &limits).at_the_top();
         let paths = Vec::from_iter(paths.iter().map(String::as_str));
-        files.list(&paths).map_err(failure)
+        Ok(files.list(&paths)?)
     }
 
     /// Reads those of these files that a commit has.

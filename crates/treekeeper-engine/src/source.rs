@@ -6,7 +6,6 @@ use std::sync::Arc;
 use treekeeper_controller::Mirrored;
 use treekeeper_git::{
     BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
-    failure,
 };
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{
@@ -144,13 +143,13 @@ impl RepositorySource {
     /// Tries one short fetch if the mirror has the named commit, because it may still lack the deployed one.
     fn fetch_if_possible(&mut self) -> Result<(), Failure> {
         let name = self.revision.as_deref();
-        let mut mirror = Mirror::open(self.options.clone().quick()).map_err(failure)?;
+        let mut mirror = Mirror::open(self.options.clone().quick())?;
         let Some(mirrored) = name.and_then(|name| mirror.resolve_offline(name)) else {
             return Ok(());
         };
 
         let commit = match mirror.fetch() {
-            Ok(()) => mirror.resolve(name).map_err(failure)?,
+            Ok(()) => mirror.resolve(name)?,
             Err(error) => {
                 tracing::debug!("using the mirror, since the fetch has failed: {error}");
                 mirrored
@@ -221,7 +220,7 @@ impl RepositorySource {
 
         let (revision, repository) = self.fetch(known)?;
         let branch = if self.is_of_branch {
-            self.mirror()?.target_branch(recorded).map_err(failure)?
+            self.mirror()?.target_branch(recorded)?
         } else {
             None
         };
@@ -278,12 +277,7 @@ impl RepositorySource {
         // The tip alone suffices if it is deployed.
         let mut found = None;
         let mut tip = None;
-        let polled = self
-            .early
-            .take()
-            .and_then(EarlyFetch::finish)
-            .transpose()
-            .map_err(failure)?;
+        let polled = self.early.take().and_then(EarlyFetch::finish).transpose()?;
         // The early fetch began while the command was connecting, so it had to guess the branch. Its result
         // is discarded if the cluster has recorded another branch.
         if let Some(mut polled) = polled
@@ -293,10 +287,10 @@ impl RepositorySource {
             tip = polled.unchanged;
             match &tip {
                 Some(tip) => mirror.note_tip(tip),
-                None => found = Some(mirror.resolve(None).map_err(failure)?),
+                None => found = Some(mirror.resolve(None)?),
             }
         } else if self.revision.is_none() && known.root.is_some() {
-            tip = self.mirror()?.poll_tip().map_err(failure)?;
+            tip = self.mirror()?.poll_tip()?;
         }
         if let Some(tip) = tip
             && let Some(root) = known.root_of(&tip)
@@ -312,7 +306,7 @@ impl RepositorySource {
         let mirror = self.mirror()?;
         let revision = match found {
             Some(revision) => revision,
-            None => mirror.fetch_revision(requested.as_deref()).map_err(failure)?,
+            None => mirror.fetch_revision(requested.as_deref())?,
         };
         if let Some(root) = known.root_of(&revision) {
             return Ok((revision, root.clone()));
@@ -321,7 +315,7 @@ impl RepositorySource {
         // The survey also relates the commit to the deployed one, which the gates ask for later.
         let deployed = known.deployed.as_ref();
         let root = deployed.and_then(|deployed| known.root_of(deployed));
-        let (root, relation) = mirror.survey(&revision, deployed, root).map_err(failure)?;
+        let (root, relation) = mirror.survey(&revision, deployed, root)?;
         self.related = deployed
             .zip(relation)
             .map(|(deployed, relation)| (deployed.clone(), revision.clone(), relation));
@@ -349,14 +343,14 @@ impl RepositorySource {
     pub(super) fn mirror(&mut self) -> Result<&mut Mirror, Failure> {
         Ok(match &mut self.mirror {
             Some(mirror) => mirror,
-            none => none.insert(Mirror::open(self.options.clone()).map_err(failure)?),
+            none => none.insert(Mirror::open(self.options.clone())?),
         })
     }
 
     /// Returns the mirror, after fetching a commit of which only the ref was read.
     fn mirror_with(&mut self, revision: &Revision) -> Result<&mut Mirror, Failure> {
         if std::mem::take(&mut self.is_unfetched) {
-            self.mirror()?.catch_up(revision).map_err(failure)?;
+            self.mirror()?.catch_up(revision)?;
         }
         self.mirror()
     }
@@ -368,10 +362,7 @@ impl RepositorySource {
     pub fn relation(&mut self, deployed: &Revision, target: &Revision) -> Result<Relation, Failure> {
         match &self.related {
             Some((from, to, relation)) if (from, to) == (deployed, target) => Ok(*relation),
-            _ => self
-                .mirror_with(target)?
-                .relation(deployed, target)
-                .map_err(failure),
+            _ => Ok(self.mirror_with(target)?.relation(deployed, target)?),
         }
     }
 
@@ -382,8 +373,7 @@ impl RepositorySource {
         target: &Revision,
         count: usize,
     ) -> Result<Vec<Revision>, Failure> {
-        let commits = self.mirror_with(target)?.between(deployed, target, count);
-        commits.map_err(failure)
+        Ok(self.mirror_with(target)?.between(deployed, target, count)?)
     }
 
     /// Returns the first parent of a fetched commit, if it has one.
@@ -391,7 +381,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git does.
     pub(crate) fn first_parent(&mut self, commit: &Revision) -> Result<Option<Revision>, Failure> {
-        self.mirror_with(commit)?.first_parent(commit).map_err(failure)
+        Ok(self.mirror_with(commit)?.first_parent(commit)?)
     }
 
     /// Returns the files that differ between two commits, below the directory of the tree files; `None` if git cannot
@@ -568,7 +558,7 @@ impl RepositorySource {
     ) -> Result<Option<Rules>, Failure> {
         let limits = self.limits.clone();
         let mut below = CommitFiles::new(self.mirror()?, revision, &limits);
-        with_file_values(rules, files, &mut below).map_err(failure)
+        Ok(with_file_values(rules, files, &mut below)?)
     }
 
     /// Assembles a commit, whose tree files and settings these are.
@@ -606,7 +596,7 @@ impl RepositorySource {
         }
         let limits = self.limits.clone();
         let mut files = CommitFiles::new(self.mirror()?, revision, &limits);
-        let listed = list_mounts(&settings.mounts, &settings.encrypted, &mut files).map_err(failure)?;
+        let listed = list_mounts(&settings.mounts, &settings.encrypted, &mut files)?;
         let mounts = listed.map_or_else(|_| settings.mounts.clone(), |listed| listed.mounts.mounts);
         Ok(mounts.into_iter().map(|declared| declared.mount.at).collect())
     }
@@ -639,8 +629,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git can't be run.
     pub fn ahead(&mut self, deployed: &Revision) -> Result<Option<BranchLead>, Failure> {
-        let mirror = self.mirror()?;
-        mirror.ahead(deployed).map_err(failure)
+        Ok(self.mirror()?.ahead(deployed)?)
     }
 
     /// See [`Mirror::unfollowed_note`].
@@ -652,9 +641,7 @@ impl RepositorySource {
         followed: &str,
         deployed: &Revision,
     ) -> Result<Option<String>, Failure> {
-        self.mirror()?
-            .unfollowed_note(followed, deployed)
-            .map_err(failure)
+        Ok(self.mirror()?.unfollowed_note(followed, deployed)?)
     }
 
     /// Makes later fetches from a clone use the branch that a cluster has recorded.
@@ -671,8 +658,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git can't be run.
     pub fn count_between(&mut self, older: &Revision, newer: &Revision) -> Result<Option<usize>, Failure> {
-        let mirror = self.mirror()?;
-        mirror.count_between(older, newer).map_err(failure)
+        Ok(self.mirror()?.count_between(older, newer)?)
     }
 
     /// See [`Mirror::is_published`].
@@ -680,7 +666,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git can't be run.
     pub fn is_published(&mut self, commit: &Revision) -> Result<bool, Failure> {
-        self.mirror()?.is_published(commit).map_err(failure)
+        Ok(self.mirror()?.is_published(commit)?)
     }
 
     /// See [`Mirror::last_failure`].
@@ -707,8 +693,7 @@ impl RepositorySource {
             others.extend(mounts.into_iter().map(|declared| declared.mount.from));
         }
 
-        let mirror = self.mirror()?;
-        mirror.commits_touching(older, newer, &others).map_err(failure)
+        Ok(self.mirror()?.commits_touching(older, newer, &others)?)
     }
 
     /// Returns the metadata of these commits, skipping commits that the mirror lacks.
@@ -716,8 +701,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if the mirror cannot be read.
     pub fn described(&mut self, commits: &[Revision]) -> Result<Vec<CommitMetadata>, Failure> {
-        let mirror = self.mirror()?;
-        mirror.described(commits).map_err(failure)
+        Ok(self.mirror()?.described(commits)?)
     }
 
     /// Returns the commit that last changed each of these lines of a tree file.
@@ -735,7 +719,7 @@ impl RepositorySource {
             Err(error) => error,
         };
         // To git, a file whose lines end in a carriage return alone has only one line.
-        let of_file = self.last_change(revision, file).map_err(|_| failure(error))?;
+        let of_file = self.last_change(revision, file).map_err(|_| error)?;
         Ok(lines.iter().map(|line| (*line, of_file.clone())).collect())
     }
 
@@ -750,10 +734,7 @@ impl RepositorySource {
         listed_max: usize,
     ) -> Result<(Vec<Revision>, usize), Failure> {
         const COUNTED_MAX: usize = 10_000;
-        let mut commits = self
-            .mirror()?
-            .between(older, newer, COUNTED_MAX)
-            .map_err(failure)?;
+        let mut commits = self.mirror()?.between(older, newer, COUNTED_MAX)?;
         let count = commits.len();
         commits.truncate(listed_max);
         Ok((commits, count))
@@ -768,7 +749,7 @@ impl RepositorySource {
         let mut files = CommitFiles::new(self.mirror_with(revision)?, revision, &limits);
         Ok(SourceFile {
             name: file.to_owned(),
-            bytes: content(file, &mut files).map_err(failure)?.to_vec(),
+            bytes: content(file, &mut files)?.to_vec(),
         })
     }
 
@@ -777,9 +758,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if the mirror cannot be read.
     pub fn last_change(&mut self, revision: &Revision, file: &str) -> Result<BlamedCommit, Failure> {
-        self.mirror_with(revision)?
-            .last_change(revision, file)
-            .map_err(failure)
+        Ok(self.mirror_with(revision)?.last_change(revision, file)?)
     }
 
     /// Returns those of these commits that are `ancestor` or descend from it.
@@ -791,7 +770,7 @@ impl RepositorySource {
         ancestor: &Revision,
         commits: &[Revision],
     ) -> Result<BTreeSet<Revision>, Failure> {
-        self.mirror()?.descendants(ancestor, commits).map_err(failure)
+        Ok(self.mirror()?.descendants(ancestor, commits)?)
     }
 
     /// Returns whether `ancestor` is `descendant` or an ancestor of it.
@@ -799,9 +778,7 @@ impl RepositorySource {
     /// # Errors
     /// Fails if the mirror cannot be read.
     pub fn is_behind(&mut self, ancestor: &Revision, descendant: &Revision) -> Result<bool, Failure> {
-        self.mirror_with(descendant)?
-            .is_behind(ancestor, descendant)
-            .map_err(failure)
+        Ok(self.mirror_with(descendant)?.is_behind(ancestor, descendant)?)
     }
 
     /// Returns the tree files at `revision`, `.zk` first and each group sorted, and the repository settings.

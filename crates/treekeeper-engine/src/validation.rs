@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use treekeeper_git::{CommitFiles, FileSource, GitError, failure};
-use treekeeper_model::{DesiredTree, SourceFile};
+use treekeeper_git::{CommitFiles, FileSource, GitError};
+use treekeeper_model::{DesiredTree, Failure, SourceFile};
 use treekeeper_sources::DeclaredMount;
 use treekeeper_sources::validation::{Checks, Sources};
 
@@ -35,7 +35,7 @@ impl CommitReader<'_> {
         // Schemas don't count as files of the tree.
         self.mirror.take_bytes_below();
         if let Some(error) = failed {
-            return Err(failure(error).into());
+            return Err(Failure::from(error).into());
         }
         let mut checks = checks?;
         checks.skips_undecodable = self.rules.skips_undecodable;

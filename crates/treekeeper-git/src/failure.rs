@@ -4,28 +4,30 @@ use treekeeper_model::{Failure, Problem, phrase, printable};
 
 use super::GitError;
 
-/// Converts a git error into an operation failure, with its code, hint and causes.
-pub fn failure(error: GitError) -> Failure {
-    let mut message = error.phrase();
-    let mut cause = std::error::Error::source(&error);
-    while let Some(inner) = cause {
-        message = phrase!("{}: {}", message, printable(&inner.to_string()));
-        cause = inner.source();
+impl From<GitError> for Failure {
+    /// Keeps the code, the hint and the causes.
+    fn from(error: GitError) -> Failure {
+        let mut message = error.phrase();
+        let mut cause = std::error::Error::source(&error);
+        while let Some(inner) = cause {
+            message = phrase!("{}: {}", message, printable(&inner.to_string()));
+            cause = inner.source();
+        }
+        if matches!(error, GitError::Interrupted) {
+            return Failure::interrupted();
+        }
+        let failure = Failure::of_phrase(message).with_code(error.code());
+        let failure = match error.hint() {
+            Some(hint) => failure.with_hint(hint),
+            None => failure,
+        };
+        failure.with_cause(error)
     }
-    if matches!(error, GitError::Interrupted) {
-        return Failure::interrupted();
-    }
-    let failure = Failure::of_phrase(message).with_code(error.code());
-    let failure = match error.hint() {
-        Some(hint) => failure.with_hint(hint),
-        None => failure,
-    };
-    failure.with_cause(error)
 }
 
 impl From<GitError> for Problem {
     fn from(error: GitError) -> Problem {
-        failure(error).into()
+        Failure::from(error).into()
     }
 }
 

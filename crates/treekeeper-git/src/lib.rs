@@ -58,7 +58,6 @@ pub use committed::{AsCommitted, Committed};
 pub use directory::{read_committed, read_directory, read_files, read_settings, unread_files};
 pub use environment::Environment;
 pub use error::{EntryKind, GitError, HeadKind, Limit};
-pub use failure::failure;
 pub use halt::Halt;
 pub use history::{BranchLead, CommitMetadata};
 pub use listing::{Changed, Entry, EntryChange, read_listing};

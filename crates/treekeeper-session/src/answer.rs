@@ -65,27 +65,9 @@ impl Session {
             Fault::NoChroot if self.chroot().is_empty() => ZkError::NoNode("/".to_owned()),
             Fault::NoChroot => ZkError::NoChroot(self.chroot().to_owned()),
             Fault::Unexpected { action, path, reason } => other(about(action, &path), reason),
-            Fault::CandidateGone { path } => other(
-                "taking the lock".to_owned(),
-                format!("another client deleted this client's lock entry {path}"),
-            ),
             Fault::Interrupted { action, tries } => ZkError::Breaks { action, tries },
             Fault::SessionUnusable { action } => ZkError::SessionLost(action),
-            Fault::TooManyHosts { hosts, limit } => other(
-                "reading /hosts".to_owned(),
-                format!("{hosts} hosts exceed the limit of {limit}"),
-            ),
-            Fault::TooManyLinks { limit } => other(
-                "following links".to_owned(),
-                format!("exceeded the limit of {limit} reads"),
-            ),
-            // A check on the server sends the plan with a last operation that must fail, and it did not.
-            Fault::ServerUntrustworthy => other(
-                "checking the plan".to_owned(),
-                "the server applied a transaction that should have failed its check on a missing znode; do \
-                 not trust this server"
-                    .to_owned(),
-            ),
+            Fault::Other { action, reason } => other(action.to_owned(), reason),
         }
     }
 }

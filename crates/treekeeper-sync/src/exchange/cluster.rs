@@ -78,10 +78,8 @@ pub async fn read_cluster<T: Transport>(
         scope.nodes.extend(unless_absent(&cluster, ROLLOUT_PATH));
     }
     let observed = if names.len() > HOSTS_MAX {
-        Err(session.error_of(Fault::TooManyHosts {
-            hosts: names.len(),
-            limit: HOSTS_MAX,
-        }))
+        let reason = format!("{} hosts exceed the limit of {HOSTS_MAX}", names.len());
+        Err(session.error_of(Fault::other("reading /hosts", reason)))
     } else if depth == Depth::Permitted {
         session.observe_permitted(&scope).await
     } else {

@@ -21,8 +21,6 @@ pub enum Fault {
         /// The answer that was received instead.
         reason: String,
     },
-    /// Our candidate in the lock queue is gone, and we did not delete it.
-    CandidateGone { path: String },
     /// Other clients were faster on every try.
     Contended {
         action: &'static str,
@@ -36,19 +34,8 @@ pub enum Fault {
         /// The attempted action and the server's error.
         action: String,
     },
-    /// More hosts than is plausible.
-    TooManyHosts {
-        hosts: usize,
-        /// The maximum number of hosts that are read.
-        limit: usize,
-    },
-    /// A chain of links is longer than the limit.
-    TooManyLinks {
-        /// The maximum number of links that are followed.
-        limit: usize,
-    },
-    /// The server applied a transaction that must fail.
-    ServerUntrustworthy,
+    /// A fault that is only reported.
+    Other { action: &'static str, reason: String },
 }
 
 impl Fault {
@@ -66,6 +53,12 @@ impl Fault {
             path: path.into(),
             reason,
         }
+    }
+
+    /// Returns a fault that is only reported.
+    pub(super) fn other(action: &'static str, reason: impl Into<String>) -> Fault {
+        let reason = reason.into();
+        Fault::Other { action, reason }
     }
 
     /// Returns the fault for a refused request.

@@ -45,7 +45,8 @@ impl LinkCache {
         path: ZnodePath,
     ) -> Result<Option<Fault>, T::Error> {
         if self.reads == READS_MAX {
-            return Ok(Some(Fault::TooManyLinks { limit: READS_MAX }));
+            let reason = format!("exceeded the limit of {READS_MAX} reads");
+            return Ok(Some(Fault::other("following links", reason)));
         }
         self.reads += 1;
 

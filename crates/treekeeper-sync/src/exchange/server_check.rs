@@ -81,7 +81,11 @@ async fn check<T: Transport>(
             cause,
         }),
         // Every transaction ends with a check that must fail, so a correct server never applies one.
-        ZkReply::Applied(_) => Err(session.error_of(Fault::ServerUntrustworthy)),
+        ZkReply::Applied(_) => {
+            let reason = "the server applied a transaction that should have failed its check on a missing \
+                          znode; do not trust this server";
+            Err(session.error_of(Fault::other("checking the plan", reason)))
+        }
         reply => Err(session.error_of(Fault::unexpected("checking", "the plan", &reply))),
     }
 }

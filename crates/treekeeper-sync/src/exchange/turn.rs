@@ -32,8 +32,11 @@ pub(super) async fn wait_for_turn<T: Transport>(
         };
         let names = queue.sorted(names);
         let Some(place) = names.iter().position(|name| name == ours.path.name()) else {
-            let path = ours.path.as_str().to_owned();
-            return Err(session.error_of(Fault::CandidateGone { path }));
+            let reason = format!(
+                "another client deleted this client's lock entry {}",
+                ours.path.as_str()
+            );
+            return Err(session.error_of(Fault::other("taking the lock", reason)));
         };
         if place == 0 {
             return Ok(None);

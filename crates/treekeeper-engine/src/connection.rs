@@ -81,18 +81,6 @@ impl Connection {
         self
     }
 
-    /// Makes the next operation read the entire tree if the last full read is older than `after`.
-    pub fn rescan(&mut self, after: Duration) {
-        if let LiveTreeSource::Cached(cache) = &mut self.live
-            && cache.rescan(after)
-        {
-            // The cached comparisons would keep the old tree in memory beside the new one.
-            if let Some(diff_cache) = &mut self.diff_cache {
-                diff_cache.forget_live();
-            }
-        }
-    }
-
     /// Returns the zxid of a transaction that the cached tree includes. The tree may include later transactions too.
     pub fn zxid(&self) -> Option<Zxid> {
         match &self.live {
@@ -193,8 +181,16 @@ impl controller::Connection for Connection {
         Connection::with_cache(self)
     }
 
+    /// Makes the next operation read the entire tree if the last full read is older than `after`.
     fn rescan(&mut self, after: Duration) {
-        Connection::rescan(self, after);
+        if let LiveTreeSource::Cached(cache) = &mut self.live
+            && cache.rescan(after)
+        {
+            // The cached comparisons would keep the old tree in memory beside the new one.
+            if let Some(diff_cache) = &mut self.diff_cache {
+                diff_cache.forget_live();
+            }
+        }
     }
 
     async fn sweep(&mut self) -> Result<bool, Problem> {

@@ -103,16 +103,10 @@ async fn children(session: &Session, path: &str) -> Result<Vec<String>, ZkError>
 
 /// Deletes a znode and returns whether it is gone; false if it has new children.
 async fn delete(session: &Session, path: &str) -> Result<bool, ZkError> {
-    session
-        .repeat("deleting", path, || {
-            let request = session.client.delete(path, -1);
-            async move {
-                match request.await {
-                    Ok(()) | Err(Error::Server(ErrorCode::NoNode)) => Ok(true),
-                    Err(Error::Server(ErrorCode::NotEmpty)) => Ok(false),
-                    Err(error) => Err(error),
-                }
-            }
-        })
-        .await
+    let delete = async || match session.client.delete(path, -1).await {
+        Ok(()) | Err(Error::Server(ErrorCode::NoNode)) => Ok(true),
+        Err(Error::Server(ErrorCode::NotEmpty)) => Ok(false),
+        Err(error) => Err(error),
+    };
+    session.repeat("deleting", path, delete).await
 }

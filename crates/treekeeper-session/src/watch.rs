@@ -146,17 +146,11 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &WatchSubject) {
             shared.is_interrupted.store(true, Ordering::Relaxed);
             shared.news.notify_one();
         }
-        // Events were lost while the connection was down, so anything may have changed.
-        (WatchEvent::Restored, _) => {
-            shared.is_interrupted.store(false, Ordering::Relaxed);
-            shared.note(|changes| {
-                changes.coordination = true;
-                changes.everything = true;
-            });
-        }
-        // The session has ended, so the daemon needs a new one and must join the leader election again.
-        (WatchEvent::Ended, _) => {
-            shared.is_interrupted.store(true, Ordering::Relaxed);
+        // Events were lost while the connection was down, so anything may have changed. After the session has ended,
+        // the daemon also needs a new one and must join the leader election again.
+        (WatchEvent::Restored | WatchEvent::Ended, _) => {
+            let has_ended = matches!(event, WatchEvent::Ended);
+            shared.is_interrupted.store(has_ended, Ordering::Relaxed);
             shared.note(|changes| {
                 changes.coordination = true;
                 changes.everything = true;

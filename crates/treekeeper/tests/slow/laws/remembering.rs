@@ -181,7 +181,7 @@ fn children_of_an_unreadable_znode_are_not_treated_as_absent() {
     let client = daemon.fixture.session().client();
     wait(client.set_acl("/treekeeper", &acls, -1)).unwrap();
     // Everything is read again, under watches that were allowed before.
-    daemon.link.rescan(Duration::ZERO);
+    treekeeper_controller::Connection::rescan(&mut daemon.link, Duration::ZERO);
     daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");

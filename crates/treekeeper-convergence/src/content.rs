@@ -7,9 +7,7 @@ use std::iter::Peekable;
 
 use serde::{Deserialize, Serialize};
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::{
-    LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value, write_json,
-};
+use treekeeper_model::{LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value};
 
 /// The maximum depth of a subtree that is rendered.
 const DEPTH_MAX: usize = 100;
@@ -119,8 +117,7 @@ impl Subtree {
                     if matches!(value, Value::Bytes(bytes) if std::str::from_utf8(bytes).is_err()) {
                         return Err(NoContent::NotUtf8(path.clone()));
                     }
-                    let mut json = Vec::new();
-                    write_json(value, &mut json);
+                    let json = value.to_json();
                     Ok((name.clone(), String::from_utf8_lossy(&json).into_owned()))
                 });
             znodes.push(Znode {

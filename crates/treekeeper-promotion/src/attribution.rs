@@ -309,7 +309,7 @@ fn excuse_reverts(contributions: &mut [Contribution<'_>], path: &ZnodePath) {
 }
 
 fn value_of(commit: &DesiredTree, path: &ZnodePath) -> Option<SharedBytes> {
-    Some(commit.tree.content(commit.tree.find(path)?).data.clone())
+    commit.data_at(path).cloned()
 }
 
 fn have_same_rules(one: &DesiredTree, other: &DesiredTree) -> bool {

@@ -80,7 +80,7 @@ impl Session {
     /// Returns the ACL of the znode that a new znode inherits from; `None` if that is `/` or cannot be read.
     async fn model_acl(&self, path: &ZnodePath, area: HardeningArea) -> Result<Option<Acl>, Error> {
         // The parent may be created in the same transaction.
-        for at in std::iter::successors(Some(path.clone()), ZnodePath::parent) {
+        for at in path.and_ancestors() {
             // In a hardened cluster, which the principals' znode marks, top-level znodes and the state copy
             // the ACL of a designated znode.
             if let Some(sibling) = sibling_model(&at, area) {

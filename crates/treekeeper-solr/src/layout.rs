@@ -81,6 +81,6 @@ pub fn is_api_file(desired: &DesiredTree, path: &ZnodePath) -> bool {
 
 /// Returns the configset at or above a znode.
 pub fn configset_of(path: &ZnodePath) -> Option<ZnodePath> {
-    std::iter::successors(Some(path.clone()), ZnodePath::parent)
+    path.and_ancestors()
         .find(|above| above.names().nth_back(1) == Some("configs"))
 }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use treekeeper_model::{Value, write_json};
+use treekeeper_model::Value;
 
 use super::{Content, RenderError, utf8};
 
@@ -124,10 +124,6 @@ fn bytes(value: &Value) -> Cow<'_, [u8]> {
         Value::Null => Cow::Borrowed(b""),
         Value::String(text) => Cow::Borrowed(text.as_bytes()),
         Value::Bytes(bytes) => Cow::Borrowed(bytes),
-        value => {
-            let mut json = Vec::new();
-            write_json(value, &mut json);
-            Cow::Owned(json)
-        }
+        value => Cow::Owned(value.to_json()),
     }
 }

@@ -116,9 +116,7 @@ impl AclStore {
 
     /// Returns the parts that hold the ACLs of these znodes and of their ancestors.
     pub fn parts_for(&self, paths: &[ZnodePath]) -> BTreeSet<PartName> {
-        let lineages = paths
-            .iter()
-            .flat_map(|path| std::iter::successors(Some(path.clone()), ZnodePath::parent));
+        let lineages = paths.iter().flat_map(ZnodePath::and_ancestors);
         let wanted: BTreeSet<ZnodePath> = lineages.collect();
         let is_wanted =
             |entry: &&Entry| ZnodePath::of_server(&entry.path).is_some_and(|it| wanted.contains(&it));

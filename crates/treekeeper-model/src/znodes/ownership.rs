@@ -424,7 +424,7 @@ mod tests {
             let rules: Vec<OwnershipRule> = globs.iter().map(rule).collect();
             let path = ZnodePath::parse(&path).unwrap();
             let covers = |rule: &&OwnershipRule| {
-                std::iter::successors(Some(path.clone()), ZnodePath::parent).any(|it| rule.glob.matches(&it))
+                path.and_ancestors().any(|it| rule.glob.matches(&it))
             };
             let expected = rules.iter().filter(covers).map(|rule| rule.share).max();
             prop_assert_eq!(Ownership::new(rules).share(&path), expected);

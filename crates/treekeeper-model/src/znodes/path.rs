@@ -147,6 +147,11 @@ impl ZnodePath {
         std::iter::successors(self.parent(), ZnodePath::parent)
     }
 
+    /// Returns this path, and then its ancestors.
+    pub fn and_ancestors(&self) -> impl Iterator<Item = ZnodePath> + use<> {
+        std::iter::successors(Some(self.clone()), ZnodePath::parent)
+    }
+
     /// Returns the parts in order; none for the root.
     pub fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.0.split('/').filter(|name| !name.is_empty())

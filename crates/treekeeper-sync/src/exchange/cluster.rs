@@ -8,7 +8,7 @@ use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::{
     ClusterVersion, DataVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value,
-    ZnodePath, Zxid, decode, printable, write_json,
+    ZnodePath, Zxid, decode, printable,
 };
 use treekeeper_secrets::{MASK, SecretNames};
 
@@ -364,11 +364,7 @@ fn last_line(tail: &Value) -> Option<String> {
 fn shown(value: &Value) -> String {
     let text = match value {
         Value::String(text) => text.to_str_lossy().into_owned(),
-        other => {
-            let mut json = Vec::new();
-            write_json(other, &mut json);
-            String::from_utf8_lossy(&json).into_owned()
-        }
+        other => String::from_utf8_lossy(&other.to_json()).into_owned(),
     };
     printable(&SecretNames::built_in().mask(&text)).into_owned()
 }

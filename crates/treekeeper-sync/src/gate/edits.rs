@@ -27,7 +27,7 @@ struct Hunk {
 
 /// Returns whether the next commit has every edit that the failed one made to a znode.
 pub(super) fn has_edits(path: &ZnodePath, commits: Versions<&DesiredTree>) -> bool {
-    let data = commits.map(|commit| Some(&commit.tree.content(commit.tree.find(path)?).data[..]));
+    let data = commits.map(|commit| Some(&commit.data_at(path)?[..]));
     let (Some(failed), Some(next)) = (data.failed, data.next) else {
         return data.failed == data.next;
     };

@@ -170,7 +170,7 @@ pub fn changed_znodes(before: &DesiredTree, after: &DesiredTree) -> BTreeSet<Zno
 
 /// Returns the lines of a mounted znode, or else its properties.
 pub fn entries_of(path: &ZnodePath, commit: &DesiredTree) -> Option<Vec<Vec<u8>>> {
-    let data = &commit.tree.content(commit.tree.find(path)?).data;
+    let data = commit.data_at(path)?;
     if commit.is_mounted(path) {
         return Some(data.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect());
     }
@@ -213,7 +213,7 @@ pub(crate) fn differing(one: &DesiredTree, other: &DesiredTree, top: &ZnodePath)
 /// Returns whether a znode that is shared as JSON differs only in ways that no sync writes.
 fn has_same_json(one: &DesiredTree, other: &DesiredTree, path: &ZnodePath) -> Option<bool> {
     let keys = other.ownership.keys_at(path)?;
-    let [one, other] = [one, other].map(|commit| Some(&commit.tree.content(commit.tree.find(path)?).data));
+    let [one, other] = [one, other].map(|commit| commit.data_at(path));
     Some(keys.are_equal(one?, other?))
 }
 

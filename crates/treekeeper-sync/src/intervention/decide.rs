@@ -7,7 +7,7 @@ use treekeeper_model::cluster::{
 use treekeeper_model::code::Code;
 use treekeeper_model::{
     ClusterVersion, DataVersion, Failure, Observed, Properties, Revision, Text, Value, ZnodePath, encode,
-    json_value, utc, write_json,
+    json_value, utc,
 };
 use treekeeper_secrets::masked_reason;
 
@@ -195,9 +195,7 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
 
 fn version_json(cluster: &ClusterReading) -> Option<String> {
     let value = cluster.hosts_node.as_ref()?.properties.get("version")?;
-    let mut json = Vec::new();
-    write_json(value, &mut json);
-    String::from_utf8(json).ok()
+    String::from_utf8(value.to_json()).ok()
 }
 
 /// Lifts a stop or a pause by setting the version in `/hosts`.

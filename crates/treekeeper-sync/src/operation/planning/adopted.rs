@@ -4,7 +4,6 @@
 //! The target does not define them, so its plan would leave the failed data in place, or delete the znodes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::successors;
 use std::mem::take;
 
 use treekeeper_model::acl::Acl;
@@ -73,7 +72,7 @@ impl Deployment<'_> {
         originals.retain(|original| {
             live.find(&original.path)
                 .map_or(original.is_deleted, is_as_written)
-                && !lineage(&original.path).any(|path| deleted.contains(&path))
+                && !original.path.and_ancestors().any(|path| deleted.contains(&path))
         });
         // Plan the remaining originals like the restore of a backup; the planner ignores the number.
         let saved = Restore {
@@ -136,13 +135,9 @@ impl Deployment<'_> {
 
 /// Returns whether a znode is in a subtree that the failed commit defines and the target does not.
 fn is_adopted(path: &ZnodePath, target: &DesiredTree, failed: &DesiredTree) -> bool {
-    let top = lineage(path)
+    let top = path
+        .and_ancestors()
         .take_while(|path| target.tree.find(path).is_none())
         .last();
     top.is_some_and(|top| failed.tree.find(&top).is_some())
-}
-
-/// Returns a znode and its ancestors.
-fn lineage(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
-    successors(Some(path.clone()), ZnodePath::parent)
 }

@@ -3,7 +3,6 @@
 //! An import without such znodes makes no request here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::successors;
 use std::sync::Arc;
 
 use treekeeper_model::ZnodePath;
@@ -105,7 +104,7 @@ fn marked_writes(marks: &BTreeSet<ZnodePath>, plan: &Plan) -> Vec<MarkedWrite> {
     let (creates, sets, _) = plan.parts();
     let created: BTreeSet<&ZnodePath> = creates.iter().map(Change::path).collect();
     let marked = |path: &ZnodePath| {
-        let upwards = || successors(Some(path.clone()), ZnodePath::parent);
+        let upwards = || path.and_ancestors();
         upwards().find(|it| marks.contains(it))?;
         Some(MarkedWrite {
             path: path.clone(),

@@ -92,8 +92,7 @@ pub(crate) fn remembered(
     let mut remembered = match lineage.store.as_ref().map(AclStore::remembered) {
         Ok(all) if all.is_empty() => all,
         Ok(mut all) => {
-            let lineages =
-                created.flat_map(|path| std::iter::successors(Some(path.clone()), ZnodePath::parent));
+            let lineages = created.flat_map(ZnodePath::and_ancestors);
             lineages.filter_map(|path| all.remove_entry(&path)).collect()
         }
         // Any of them may have been closed.

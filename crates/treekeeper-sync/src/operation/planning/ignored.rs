@@ -25,7 +25,7 @@ impl Deployment<'_> {
             .filter(|it| matches!(it, Change::Create { .. }));
         let created: BTreeSet<&ZnodePath> = creates.map(Change::path).collect();
         let is_below_created = |path: &ZnodePath| {
-            let mut ancestors = std::iter::successors(path.parent(), ZnodePath::parent);
+            let mut ancestors = path.ancestors();
             ancestors.any(|ancestor| created.contains(&ancestor))
         };
         let (mut absent, mut others): (Vec<_>, Vec<_>) = literals.into_iter().partition(is_below_created);

@@ -38,7 +38,7 @@ impl Deployment<'_> {
         let deployed = self.deployed_tree();
         let warning = |(id, rule): (NodeId, &OwnershipRule)| {
             let path = desired.tree.path(id);
-            let before = deployed.and_then(|old| Some(&old.tree.content(old.tree.find(&path)?).data));
+            let before = deployed.and_then(|old| old.data_at(&path));
             if before.is_some_and(|before| !owned::differs(&desired, id, before)) {
                 return None;
             }

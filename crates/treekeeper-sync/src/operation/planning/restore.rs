@@ -1,7 +1,6 @@
 //! The plan of `restore`: znodes of a backup are put back, and nothing else is touched.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::{Failure, LiveTree, SharedBytes, ZnodePath, json_object};
@@ -12,7 +11,7 @@ use crate::operation::{Receipt, Restore, Scope};
 
 /// Returns the saved znodes and their ancestors, parents first.
 fn with_ancestors(originals: &[OriginalZnode]) -> BTreeSet<ZnodePath> {
-    let line = |original: &OriginalZnode| iter::successors(Some(original.path.clone()), ZnodePath::parent);
+    let line = |original: &OriginalZnode| original.path.and_ancestors();
     originals.iter().flat_map(line).collect()
 }
 

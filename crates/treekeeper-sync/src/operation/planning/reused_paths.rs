@@ -3,7 +3,6 @@
 //! Such an ACL may name a password that was revoked since, so it must not give access to the new data.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::successors;
 use std::sync::Arc;
 
 use treekeeper_model::deleted_acls::DeletedAcl;
@@ -27,7 +26,7 @@ pub(crate) async fn find(
 ) -> Result<BTreeSet<ZnodePath>, End> {
     let mut created: BTreeMap<ZnodePath, Vec<_>> = BTreeMap::new();
     for change in plan.parts().0 {
-        let mut upwards = successors(Some(change.path().clone()), ZnodePath::parent);
+        let mut upwards = change.path().and_ancestors();
         if let Some(top) = upwards.find(|path| remembered.contains_key(path)) {
             created.entry(top).or_default().push(change);
         }
@@ -49,10 +48,7 @@ pub(crate) async fn find(
             Some(commit) => trees.of(run, commit).await?,
             None => trees.last_with(run, &top).await?,
         };
-        let data_at = |path| {
-            last.as_ref()
-                .and_then(|last| Some(&last.tree.content(last.tree.find(path)?).data[..]))
-        };
+        let data_at = |path| last.as_ref().and_then(|last| Some(&last.data_at(path)?[..]));
         if changes
             .iter()
             .any(|change| data_at(change.path()) != change.data())

@@ -92,7 +92,7 @@ impl Deployment<'_> {
             return None;
         }
 
-        let object = |commit: &DesiredTree| json_object(&commit.tree.content(commit.tree.find(path)?).data);
+        let object = |commit: &DesiredTree| json_object(commit.data_at(path)?);
         let merge = KeyMerge {
             earlier: commits.earlier.iter().filter_map(object).collect(),
             between: between.iter().filter_map(object).collect(),

@@ -108,11 +108,8 @@ impl Deployment<'_> {
                 .is_ok_and(|version| version.revision().is_some())
         };
         if state.phase == Phase::Clean || names_a_commit() {
-            state.from = hosts.properties.get("version").map(|version| {
-                let mut json = Vec::new();
-                treekeeper_model::write_json(version, &mut json);
-                String::from_utf8_lossy(&json).into_owned()
-            });
+            let version = hosts.properties.get("version");
+            state.from = version.map(|version| String::from_utf8_lossy(&version.to_json()).into_owned());
         }
 
         state.phase = Phase::Applying;

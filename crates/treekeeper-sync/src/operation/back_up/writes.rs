@@ -30,13 +30,7 @@ pub async fn prepare(
 
     let mut paths = Vec::new();
     if unsaved.is_none() {
-        paths.extend(
-            progress
-                .backup
-                .wanted
-                .iter()
-                .map(|(original, ..)| original.path.clone()),
-        );
+        paths.extend(progress.backup.originals().map(|original| original.path.clone()));
     }
     let store = run.shell.online()?.read_store(paths).await?;
 

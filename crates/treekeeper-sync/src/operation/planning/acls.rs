@@ -275,24 +275,13 @@ impl AclPlanner<'_> {
     fn identify(&mut self, session: Option<Vec<Identity>>) {
         // An old server cannot name our identities, but fills them in.
         self.ours = match &session {
-            Some(session) => session
-                .iter()
-                .filter(|it| it.is_authenticated())
-                .cloned()
-                .collect(),
+            Some(session) => authenticated(session),
             None => vec![Identity::creator()],
         };
 
         let configured = self.operation.context.acl.principals.get(SELF);
         let session = session.or_else(|| configured.cloned()).unwrap_or_default();
-        let own = configured.cloned();
-        let mut own = own.unwrap_or_else(|| {
-            session
-                .iter()
-                .filter(|it| it.is_authenticated())
-                .cloned()
-                .collect()
-        });
+        let mut own = configured.cloned().unwrap_or_else(|| authenticated(&session));
 
         // If `self` covered more identities in earlier syncs, applying the rules would lock those out.
         let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
@@ -646,4 +635,9 @@ impl AclPlanner<'_> {
             .map(|(fault, more)| Blocker::Acl { fault, more })
             .collect()
     }
+}
+
+fn authenticated(identities: &[Identity]) -> Vec<Identity> {
+    let authenticated = identities.iter().filter(|it| it.is_authenticated());
+    authenticated.cloned().collect()
 }

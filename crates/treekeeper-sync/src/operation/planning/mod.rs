@@ -81,23 +81,13 @@ pub(crate) async fn plan(
     {
         let live = observe(run, reading, subject).await?;
         draft = make_draft(run, reading, subject, &live, progress).await?;
-        progress.note_overwritten(
-            &draft.checked.plan,
-            &live,
-            &reading.cluster,
-            subject.deployment(reading),
-        );
+        progress.note_overwritten(&draft.checked.plan, &live, reading, subject);
 
         // No rollback is refused for its backup. It overwrites as little as it can instead.
         if progress.limit_rollback() {
             unlimited = Some(draft.checked.plan);
             draft = make_draft(run, reading, subject, &live, progress).await?;
-            progress.note_overwritten(
-                &draft.checked.plan,
-                &live,
-                &reading.cluster,
-                subject.deployment(reading),
-            );
+            progress.note_overwritten(&draft.checked.plan, &live, reading, subject);
         }
     }
     let mut checked = draft.checked;

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::acl::Acl;
 use treekeeper_model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
-use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{Intent, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
 use treekeeper_plan::{self as plan, Change, DriftCheck, Plan};
 
 use super::Progress;
 use crate::gate::Blocker;
-use crate::operation::evaluate::Deployment;
+use crate::operation::evaluate::Subject;
+use crate::operation::read::Reading;
 use crate::operation::{Backup, Op, OpFault, Unsaved};
 
 /// The maximum size of a backup part; parts are smaller if batches are.
@@ -50,14 +50,21 @@ pub struct BackingUp {
     pub report: Option<Backup>,
 }
 
+impl BackingUp {
+    /// Returns the znodes that are still to be saved.
+    pub fn originals(&self) -> impl Iterator<Item = &OriginalZnode> {
+        self.wanted.iter().map(|(original, ..)| original)
+    }
+}
+
 impl Progress<'_> {
     /// Records the data that a plan overwrites and that no earlier commit contains.
     pub(crate) fn note_overwritten(
         &mut self,
         plan: &Plan,
         live: &LiveTree,
-        cluster: &ClusterReading,
-        deployment: Option<Deployment<'_>>,
+        reading: &Reading<'_>,
+        subject: &Subject<'_>,
     ) {
         self.backup.ops.clear();
         // A snapshot has hashes in place of values.
@@ -72,13 +79,14 @@ impl Progress<'_> {
         }
         if self.backup.saved.is_empty() {
             // A syncer with another lock style may have taken the number since the last plan.
-            let taken = cluster.history.as_ref();
+            let taken = reading.cluster.history.as_ref();
             self.entry
                 .number
                 .take_if(|number| taken.is_some_and(|taken| taken.contains(number)));
         }
 
         // A commit that a force push has dropped may be left only in this mirror, so git cannot restore its data.
+        let deployment = subject.deployment(reading);
         let restorable = deployment.filter(|it| !it.is_deployed_commit_dropped());
         let earlier = &restorable.map(|it| it.earlier_trees()).unwrap_or_default();
         let commits = deployment.map(|it| DriftCheck {
@@ -117,9 +125,8 @@ impl Progress<'_> {
             let left: BTreeSet<&ZnodePath> = wanted.iter().map(|(original, ..)| &original.path).collect();
             let gone = self
                 .backup
-                .wanted
-                .iter()
-                .filter(|(original, ..)| !left.contains(&original.path));
+                .originals()
+                .filter(|original| !left.contains(&original.path));
             let lost = gone.count() + self.backup.lost.as_ref().map_or(0, |(lost, _)| *lost);
             self.backup.lost = (lost > 0).then_some((lost, why));
         }
@@ -186,12 +193,7 @@ impl Progress<'_> {
 
         let mut failed = BTreeSet::new();
         if unsaved.as_ref().is_some_and(Unsaved::is_failure) {
-            failed.extend(
-                self.backup
-                    .wanted
-                    .iter()
-                    .map(|(original, ..)| original.path.as_str()),
-            );
+            failed.extend(self.backup.originals().map(|original| original.path.as_str()));
         }
         self.backup.report = (znodes + saved + lost > 0).then(|| Backup {
             number: if saved > 0 { self.entry.number } else { None },
@@ -223,12 +225,7 @@ impl Progress<'_> {
 
     /// Returns the parts that would hold the unsaved znodes.
     pub fn parts(&self, number: u64) -> Vec<Part> {
-        let originals: Vec<OriginalZnode> = self
-            .backup
-            .wanted
-            .iter()
-            .map(|(original, ..)| original.clone())
-            .collect();
+        let originals: Vec<OriginalZnode> = self.backup.originals().cloned().collect();
         let part_bytes = self.limits.batch_bytes_max / 4 * 3;
         let part_bytes = part_bytes.clamp(PART_BYTES_MIN, PART_BYTES_MAX);
         backup::lay_out(number, self.backup.parts, &originals, part_bytes)

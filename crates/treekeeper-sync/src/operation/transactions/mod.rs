@@ -341,11 +341,7 @@ impl Deployment<'_> {
             .roots_version
             .map(|version| DataVersion(version.0.wrapping_add(i32::from(roots.is_some()))));
         head.extend(roots);
-        transactions.push(Transaction {
-            head,
-            changes: 0..0,
-            tail: Vec::new(),
-        });
+        transactions.push(Transaction::own(head, Vec::new()));
 
         // Each batch expects the state that its predecessor wrote, so none applies after a rejected one.
         for (index, changes) in batches.into_iter().enumerate() {
@@ -366,11 +362,7 @@ impl Deployment<'_> {
         head.push(self.set_hosts(hosts, Value::String(Text::from(revision.as_str())), marked));
         head.push(Op::Set(state_path(), finished.to_bytes(), state_at(steps + 1)));
         head.extend(set_roots(&applying, &finished, roots_version));
-        transactions.push(Transaction {
-            head,
-            changes: 0..0,
-            tail,
-        });
+        transactions.push(Transaction::own(head, tail));
         transactions
     }
 
@@ -405,11 +397,7 @@ impl Deployment<'_> {
                 Op::Check(self.cluster.hosts_path.path().clone(), hosts.data_version),
                 Op::Set(state_path(), state.to_bytes(), version),
             ];
-            transactions.push(Transaction {
-                head,
-                changes: 0..0,
-                tail: lock.release_ops(),
-            });
+            transactions.push(Transaction::own(head, lock.release_ops()));
         }
         Commitment::fenced(&lock.candidates, &Arc::new(Plan::default()), transactions, 1)
     }

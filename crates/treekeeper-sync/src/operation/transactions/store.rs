@@ -86,11 +86,7 @@ impl Progress<'_> {
                 Some(last) => last.tail.push(op),
                 None => {
                     bytes = fence_bytes + size;
-                    transactions.push(Transaction {
-                        head: Vec::new(),
-                        changes: 0..0,
-                        tail: vec![op],
-                    });
+                    transactions.push(Transaction::own(Vec::new(), vec![op]));
                 }
             }
         }

@@ -69,6 +69,14 @@ impl Op {
     }
 }
 
+impl Transaction {
+    /// Returns a transaction without any of the plan's changes.
+    pub(in crate::operation) fn own(head: Vec<Op>, tail: Vec<Op>) -> Transaction {
+        let changes = 0..0;
+        Transaction { head, changes, tail }
+    }
+}
+
 impl Commitment {
     /// Returns the generation of the last state that the transactions write, if they write one.
     pub(in crate::operation) fn generation(&self) -> Option<u64> {

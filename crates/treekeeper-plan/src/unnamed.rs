@@ -14,7 +14,7 @@ use super::{Change, Plan, PropertyChange, property_changes};
 const LISTED_MAX: usize = 20;
 
 /// The znodes and properties that the first sync of some top-level znodes would delete.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TakeoverLosses {
     /// The top-level znodes and mounts.
     pub roots: Vec<ZnodePath>,
@@ -37,13 +37,7 @@ impl TakeoverLosses {
         let mut known = known.clone();
         known.extend(directories.map(|loss| &*loss.root));
         let losses = plan.losses.iter().filter(|loss| !known.contains(&*loss.root));
-        let mut found = TakeoverLosses {
-            roots: Vec::new(),
-            znodes: 0,
-            properties: 0,
-            listed: Vec::new(),
-            has_orphan: false,
-        };
+        let mut found = TakeoverLosses::default();
         for loss in losses {
             found.roots.push(ZnodePath::root().join(&loss.root));
             found.znodes += loss.znodes;

@@ -15,6 +15,7 @@ mod watches;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use smart_default::SmartDefault;
 use treekeeper_wire::client::{self, Greeting};
 use treekeeper_wire::message::{Connect, ErrorCode, Request, SessionId, WatchKind};
 use treekeeper_wire::{Header, Operation, Wants, XID_PING};
@@ -53,6 +54,7 @@ pub enum Output<T> {
 }
 
 /// One session, across its connections.
+#[derive(SmartDefault)]
 pub struct Session<T> {
     digest: Option<String>,
     has_sasl: bool,
@@ -66,9 +68,11 @@ pub struct Session<T> {
     timeout: Duration,
     key: Option<SessionKey>,
     last_zxid: i64,
+    /// The operations that the servers support, as learned from their replies.
     features: Features,
     watches: Table,
 
+    #[default(Phase::Disconnected)]
     phase: Phase,
     /// How many connections have been ready.
     connections: u64,
@@ -118,29 +122,12 @@ impl<T> Session<T> {
             digest: options.digest.clone(),
             has_sasl: options.sasl.is_some(),
             can_renew: options.sasl.as_ref().is_some_and(|sasl| sasl.can_renew()),
-            was_rejected: false,
             accepts_read_only: options.read_only,
             requested_timeout: options.session_timeout,
             timeout: options.session_timeout,
             // The id and password of an existing session, if one is to be resumed.
             key: options.resume.clone(),
-            last_zxid: 0,
-            // The operations that the servers support are learned from their replies.
-            features: Features::default(),
-            watches: Table::default(),
-            phase: Phase::Disconnected,
-            connections: 0,
-            is_read_only: false,
-            is_closing: false,
-            last_xid: 0,
-            last_received: None,
-            unavailable_since: None,
-            last_ping: Duration::ZERO,
-            // Requests wait in `queued` for a connection, and in `pending` for their reply.
-            queued: VecDeque::new(),
-            pending: VecDeque::new(),
-            outgoing: Vec::new(),
-            outputs: VecDeque::new(),
+            ..Session::default()
         }
     }
 

@@ -171,10 +171,7 @@ impl TreeReader {
     fn begin(&mut self, path: &ZnodePath, descend: bool) {
         let mut at = self.tree.root();
         for name in path.names() {
-            at = match self.tree.child(at, name) {
-                Some(child) => child,
-                None => self.tree.add(at, name, LiveNode::unread()),
-            };
+            at = self.tree.child_or(at, name, LiveNode::unread());
         }
         self.pending
             .push_back(Pending::new(at, ReadKind::Data { descend }, None));

@@ -335,7 +335,8 @@ mod tests {
                 name: "app.zk".to_owned(),
                 bytes: text.into(),
             };
-            layer::evaluate(vec![file], &Rules::default()).ok().map(Arc::new)
+            let (desired, errors) = layer::read(&[Arc::new(file)], &Rules::default());
+            desired.filter(|_| errors.is_empty()).map(Arc::new)
         };
         let with_parents = |number: usize| {
             (

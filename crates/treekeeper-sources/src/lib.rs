@@ -179,7 +179,8 @@ pub fn read(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, V
 ///
 /// # Errors
 /// All diagnostics about the files.
-pub fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<DesiredTree, Vec<Diagnostic>> {
+#[cfg(test)]
+fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<DesiredTree, Vec<Diagnostic>> {
     let files: Vec<_> = files.into_iter().map(Arc::new).collect();
     let (desired, diagnostics) = read_non_incrementally(&files, rules);
     match desired {

@@ -61,41 +61,27 @@ pub(crate) async fn send(
             cause,
         } => {
             progress.advance(transaction, &run.receipt);
-            let rejection = Rejection {
-                commitment: &commitment,
-                transaction,
-                operation,
-                cause,
-            };
-            check_rejection(run, reading, rejection, lock, progress).await?;
+            if operation.is_some_and(|operation| lock.has_failed_fence(operation, &cause)) {
+                return Err(lock.lose(progress).into());
+            }
+            check_rejection(run, reading, &commitment, transaction, operation, cause, progress).await?;
             Err(Setback::Replan)
         }
     }
 }
 
-/// A transaction that the server has rejected.
-struct Rejection<'a> {
-    commitment: &'a Commitment,
-    transaction: usize,
-    /// `None` if the request was refused as a whole.
-    operation: Option<usize>,
-    cause: OpFault,
-}
-
-/// Ends the operation unless a new plan can avoid the rejection.
+/// Ends the operation unless a new plan can avoid the rejection of a transaction.
+///
+/// `operation` is `None` if the request was refused as a whole.
 async fn check_rejection(
     run: &mut Run<'_>,
     reading: &Reading<'_>,
-    rejection: Rejection<'_>,
-    lock: &mut Lock,
+    commitment: &Commitment,
+    transaction: usize,
+    operation: Option<usize>,
+    cause: OpFault,
     progress: &mut Progress<'_>,
 ) -> Result<(), End> {
-    let Rejection {
-        commitment,
-        transaction,
-        operation,
-        cause,
-    } = rejection;
     let plan = Arc::clone(commitment.plan());
     let Some(operation) = operation else {
         // ClickHouse Keeper can deny a transaction without saying which operation is at fault.
@@ -104,9 +90,6 @@ async fn check_rejection(
         }
         return Err(server_refusal("the plan", &cause));
     };
-    if lock.has_failed_fence(operation, &cause) {
-        return Err(lock.lose(progress));
-    }
 
     // A rejected write to the history or the backups is left out of the next attempt.
     let place = commitment

@@ -4,7 +4,7 @@ use super::FileSink;
 use super::blob_cache::{BlobCache, KEPT_BLOBS};
 use super::error::GitError;
 use super::listing::Entry;
-use super::mirror::Mirror;
+use super::mirror::{Mirror, local};
 use super::object_id::BlobId;
 use super::process::Input;
 use super::text::{escape, escape_bytes};
@@ -72,13 +72,10 @@ impl Mirror {
             .map(|entry| entry.bytes.unwrap_or(0) + FRAME_BYTES_MAX)
             .sum();
         let mut blobs = Blobs::new(files, sink);
-        let finished = self.stream(
-            // A blob not stored as a delta is then printed while it is inflated, not after.
-            ["-c", STREAMED, "cat-file", "--batch", "--buffer"],
-            ids(files.iter().copied()),
-            total,
-            &mut |bytes| blobs.take(bytes),
-        )?;
+        let arguments = ["-c", STREAMED, "cat-file", "--batch", "--buffer"];
+        let mut invocation = local(Some(self.place.mirror()), arguments, ids(files.iter().copied()));
+        invocation.stdout_bytes_max = total;
+        let finished = self.runner.run(invocation, &mut |bytes| blobs.take(bytes))?;
 
         // `read` counts the complete blobs, and `wrong` is the first whose hash does not match its id.
         let Blobs { read, wrong, .. } = blobs;

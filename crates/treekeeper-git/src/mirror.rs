@@ -237,19 +237,6 @@ impl Mirror {
         Ok((finished, stdout))
     }
 
-    /// Runs git on the mirror and streams its output, at most `stdout_bytes_max`, to `sink`.
-    pub(super) fn stream<S: Into<OsString>>(
-        &self,
-        arguments: impl IntoIterator<Item = S>,
-        input: Input,
-        stdout_bytes_max: u64,
-        sink: &mut dyn FnMut(&[u8]),
-    ) -> Result<Finished, GitError> {
-        let mut invocation = local(Some(self.place.mirror()), arguments, input);
-        invocation.stdout_bytes_max = stdout_bytes_max;
-        self.runner.run(invocation, sink)
-    }
-
     /// Returns the error that causes the mirror to be recreated.
     pub(super) fn damaged(&self, detail: impl Into<String>) -> GitError {
         GitError::MirrorDamaged {

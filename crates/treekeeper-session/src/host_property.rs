@@ -4,14 +4,11 @@
 //! version that was read.
 
 use treekeeper_model::{Text, Value, ZnodePath, decode_verbatim, encode};
-use treekeeper_sync::exchange::Fault;
+use treekeeper_sync::exchange::{TRIES_MAX, contended};
 use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 
 use super::error::about;
 use super::{Session, ZkError};
-
-/// Attempts when other clients write at the same time.
-const TRIES_MAX: usize = 5;
 
 /// Changes properties of a host's znode, or of `/hosts` itself except for its version. Other properties
 /// are kept, and the change is retried if another client writes between the read and the write.
@@ -50,11 +47,7 @@ pub async fn change_host_property(
         }
     }
 
-    Err(session.error_of(Fault::Contended {
-        action: "writing",
-        path: text.to_owned(),
-        tries: TRIES_MAX,
-    }))
+    Err(contended(session, "writing", text))
 }
 
 /// Returns Ok if reading again can help: after a conflict or a lost reply.

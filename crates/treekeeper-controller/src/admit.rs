@@ -257,7 +257,7 @@ impl<S: Service> Admitting<'_, S> {
         let mut interrupted = None;
         if is_paused && self.request.obeys_pauses(self.trigger) {
             let cluster = session.read_cluster(Depth::Versions).await?;
-            interrupted = cluster.state.state().and_then(|state| state.to.clone());
+            interrupted = cluster.known_state().and_then(|state| state.to.clone());
         }
 
         Ok(Evidence {

@@ -55,7 +55,7 @@ struct Position {
 impl LastState {
     /// Returns the state of a later reading. Unreadable znodes change nothing.
     pub(crate) fn updated(&self, cluster: &ClusterReading, records: &Records, now: Timestamp) -> LastState {
-        let state = cluster.state.state();
+        let state = cluster.known_state();
         if state.is_none() && !cluster.state.is_absent() {
             return self.clone();
         }

@@ -101,7 +101,7 @@ pub(super) async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, 
     let Some(Ok(cluster)) = service.runtime().until_cancelled(run.cancel, read).await else {
         return true;
     };
-    cluster.state.state().is_none_or(|state| state.generation >= last)
+    cluster.known_state().is_none_or(|state| state.generation >= last)
 }
 
 /// Returns the generation that an operation has read, if this machine had seen a later one before.

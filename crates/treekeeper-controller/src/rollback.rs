@@ -147,7 +147,7 @@ async fn deployed_before(
             .find(|fewer| found(*fewer).is_some())
             .unwrap_or(0);
         let deployments = counted(reach, "deployment");
-        let newest = cluster.state.state().and_then(|state| state.to.as_ref());
+        let newest = cluster.known_state().and_then(|state| state.to.as_ref());
         let deployed = match newest {
             Some(newest) if incomplete > 0 => newest,
             _ => &deployed,
@@ -163,7 +163,7 @@ async fn deployed_before(
 /// Returns whether the tree has a part of a new commit, which counts as the latest deployment. `line` has the
 /// deployed commit and those before it, which only a repair or a rollback applies again.
 fn has_incomplete_deployment(cluster: &ClusterReading, line: &[&str]) -> bool {
-    let Some(state) = cluster.state.state() else {
+    let Some(state) = cluster.known_state() else {
         return false;
     };
     let pinned = cluster.pin().map(|pin| &pin.commit);

@@ -128,7 +128,7 @@ pub enum ClusterBlocker {
 impl ClusterHealth {
     /// Returns the state of a cluster. The ledger must already be up to date with this reading.
     pub fn of(cluster: &ClusterReading, ledger: Arc<Ledger>, hosts: &HostConvergence) -> ClusterHealth {
-        let applying = cluster.state.state().and_then(|state| state.to.clone());
+        let applying = cluster.known_state().and_then(|state| state.to.clone());
         let stop = gate::stopped(cluster, &gate::Policy::default(), None);
         let is_deployed = applying.is_none() && ledger.current.is_some();
         let is_paused = cluster.version() == Ok(ClusterVersion::Paused);
@@ -157,7 +157,7 @@ impl ClusterHealth {
             .failure
             .as_ref()
             .is_some_and(|failure| failure.blame == Blame::Host);
-        let undone = cluster.state.state().and_then(|state| state.undone_deployment());
+        let undone = cluster.known_state().and_then(|state| state.undone_deployment());
 
         ClusterHealth {
             reindexes: Vec::new(),

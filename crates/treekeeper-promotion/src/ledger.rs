@@ -475,7 +475,7 @@ impl Ledger {
         let state = if cluster.state.is_applying() {
             None
         } else {
-            cluster.state.state()
+            cluster.known_state()
         };
         let tree = state.and_then(|state| state.tree_sha256.as_deref());
         let mut new = Verdict::new(commit.clone(), tree.map(short_digest), now);

@@ -37,7 +37,7 @@ impl Ledger {
         now: Timestamp,
     ) {
         let state = HostsState::from(&self.convergence(cluster, hosts, now));
-        let deployed_at = cluster.state.state().and_then(|state| state.at.parse().ok());
+        let deployed_at = cluster.known_state().and_then(|state| state.at.parse().ok());
         let retried_at = self.lifted.last().map(|lifted| lifted.retried_at);
         let Some(verdict) = self.watched() else {
             return self.note_hosts(&state, rules);

@@ -46,7 +46,7 @@ impl QueueEntry {
     /// Returns the commit that an earlier leader deployed for this action, if that leader died before recording the
     /// outcome.
     fn deployed<'a>(&self, cluster: &'a ClusterReading) -> Option<&'a Revision> {
-        let mut outcomes = cluster.state.state()?.outcomes.iter();
+        let mut outcomes = cluster.known_state()?.outcomes.iter();
         let done = outcomes.find(|sync| sync.sync_id.starts_with(&self.id) && sync.step == 0);
         done.map(|sync| &sync.commit)
     }

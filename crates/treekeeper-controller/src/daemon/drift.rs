@@ -293,7 +293,7 @@ impl<P: Process> Daemon<P> {
     /// Watches the managed tree and the hosts on this session. Without watches, only rescans detect drift.
     pub(super) async fn watch(&mut self, connection: &ConnectionOf<P>, cluster: &ClusterReading) {
         let session = connection.session();
-        let state = cluster.state.state();
+        let state = cluster.known_state();
         let roots: BTreeSet<ZnodePath> = state
             .iter()
             .flat_map(|state| &*state.roots)

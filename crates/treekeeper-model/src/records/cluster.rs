@@ -255,6 +255,11 @@ pub struct OwnNodes<'a> {
 }
 
 impl ClusterReading {
+    /// Returns the state if there is one, and it could be read.
+    pub fn known_state(&self) -> Option<&ClusterState> {
+        self.state.state()
+    }
+
     /// Returns who has paused the hosts, when and why, if that is recorded; safe to print.
     pub fn pause_origin(&self) -> Option<Phrase> {
         let note = self.pause_note()?;

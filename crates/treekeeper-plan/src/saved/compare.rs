@@ -73,7 +73,7 @@ impl SavedPlan {
         }
 
         let state = state_base(cluster);
-        let is_unused = cluster.state.state().is_none_or(|state| {
+        let is_unused = cluster.known_state().is_none_or(|state| {
             state.generation == 0 && state.phase == Phase::Clean && state.commit.is_none()
         });
         let is_same = match (&self.state, &state) {

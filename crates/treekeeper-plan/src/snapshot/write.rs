@@ -87,7 +87,7 @@ fn version_json(version: &ClusterVersion) -> String {
 }
 
 fn state(cluster: &ClusterReading, out: &mut String) {
-    let Some(state) = cluster.state.state() else {
+    let Some(state) = cluster.known_state() else {
         out.push_str("\"state\": null,\n");
         return;
     };

@@ -52,7 +52,7 @@ pub async fn read_cluster<T: Transport>(
         mut cluster, names, ..
     } = loop {
         let own = read_own_nodes(session, depth, &hosts_path).await?;
-        match own.cluster.state.state() {
+        match own.cluster.known_state() {
             Some(state) if !configured.insists && state.hosts != hosts_path => {
                 hosts_path = state.hosts.clone()
             }
@@ -166,7 +166,7 @@ impl OwnNodes {
     fn leave_out(&mut self, path: &ZnodePath) -> bool {
         let cluster = &mut self.cluster;
         let may_be_left_out = !path.is_root() && path != cluster.hosts_path.path();
-        if path.as_str() == STATE_PATH || (path.as_str() == ROOTS_PATH && cluster.state.state().is_some()) {
+        if path.as_str() == STATE_PATH || (path.as_str() == ROOTS_PATH && cluster.known_state().is_some()) {
             cluster.state = RecordFault::Denied(path.clone()).into();
         }
         if may_be_left_out {
@@ -216,8 +216,7 @@ impl OwnNodes {
         self.cluster.is_state_gone = !has_state(&self.cluster) && has_leftovers;
         let has_deployed = self
             .cluster
-            .state
-            .state()
+            .known_state()
             .is_some_and(|state| state.commit.is_some());
         self.cluster.is_history_gone &= has_deployed;
 

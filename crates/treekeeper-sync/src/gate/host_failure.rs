@@ -179,7 +179,7 @@ impl Deploys<'_> {
 
     /// Returns the commit that the hosts ran before.
     fn last_good(&self, failing: &[String]) -> Option<Revision> {
-        if let Some(recorded) = self.cluster.state.state().and_then(|state| state.last_run()) {
+        if let Some(recorded) = self.cluster.known_state().and_then(|state| state.last_run()) {
             return Some(recorded.clone());
         }
 

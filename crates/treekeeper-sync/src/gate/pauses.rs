@@ -50,8 +50,7 @@ impl Automatic {
     ) -> Option<Phrase> {
         // A tree that is between two commits is always finished.
         if cluster
-            .state
-            .state()
+            .known_state()
             .is_some_and(|state| state.to.as_ref() == Some(commit))
         {
             return None;

@@ -15,7 +15,7 @@ pub struct SeenGenerations {
 impl SeenGenerations {
     /// Returns a blocker if the cluster has gone back to an older state.
     pub(crate) fn blocker(&self, cluster: &ClusterReading) -> Option<Blocker> {
-        let generation = cluster.state.state()?.generation;
+        let generation = cluster.known_state()?.generation;
         let is_accepted = self.restored.is_some_and(|restored| generation > restored);
         // A cluster without a sync is a new one at the same address.
         ((1..self.highest).contains(&generation) && !is_accepted).then_some(Blocker::Restored {

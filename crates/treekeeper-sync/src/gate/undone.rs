@@ -70,7 +70,7 @@ impl UndoneChange {
 
     /// Returns the change that the rollback to the deployed commit has undone, whether or not it had failed.
     pub fn of_last_rollback(cluster: &ClusterReading) -> Option<UndoneChange> {
-        let undone = cluster.state.state()?.undone_deployment()?;
+        let undone = cluster.known_state()?.undone_deployment()?;
         Some(UndoneChange::between(&cluster.current()?, &undone.commit))
     }
 

@@ -81,7 +81,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
 
 /// Returns whether the cluster is stopped by a stop of this very operator and time.
 pub(super) fn is_stopped_by(cluster: &ClusterReading, by: &str, at: Timestamp) -> bool {
-    let is_noted = cluster.state.state().is_some();
+    let is_noted = cluster.known_state().is_some();
     let note = cluster.stop_note();
     is_stopped(cluster) && (!is_noted || note.is_some_and(|note| note.by == by && note.at == utc(at)))
 }
@@ -92,7 +92,7 @@ fn is_stopped(cluster: &ClusterReading) -> bool {
 
 /// Returns the state for a write of `/hosts` that chooses no version.
 fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
-    let mut state = Box::new(cluster.state.state()?.clone());
+    let mut state = Box::new(cluster.known_state()?.clone());
     state.carried = cluster.hosts_node.as_ref().and_then(|node| {
         Some(CarriedVersion {
             chosen: node.choosing_write(state.carried)?,
@@ -216,7 +216,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool, at: Times
     let is_elsewhere = |commit: &Revision| {
         !cluster.state.is_applying() && resumed != ClusterVersion::Paused && !resumed.is(commit)
     };
-    let deployed = cluster.state.state().and_then(|state| state.commit.clone());
+    let deployed = cluster.known_state().and_then(|state| state.commit.clone());
     let tree_at = deployed.filter(is_elsewhere);
 
     // Without `--force`, hosts must not deploy a named version against the tree of another commit.
@@ -284,7 +284,7 @@ fn resumed_version(cluster: &ClusterReading, wanted: Option<&str>) -> Result<Val
                 ClusterVersion::Stop | ClusterVersion::Invalid(_)
             )
         });
-    let deployed = || Some(text(cluster.state.state()?.commit.as_ref()?.as_str()));
+    let deployed = || Some(text(cluster.known_state()?.commit.as_ref()?.as_str()));
     replaced.or_else(deployed).ok_or(Refusal::NoVersion)
 }
 
@@ -301,7 +301,7 @@ fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>
     }
     // A version of False that another client has set holds no sync until it gets a note.
     let can_note =
-        cluster.state.state().is_some() && cluster.are_hosts_paused() && cluster.pause_note().is_none();
+        cluster.known_state().is_some() && cluster.are_hosts_paused() && cluster.pause_note().is_none();
     if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Paused) && !can_note {
         return Decision::End(Ending::Paused);
     }

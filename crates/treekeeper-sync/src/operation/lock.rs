@@ -68,8 +68,7 @@ pub async fn acquire(run: &mut Run<'_>, reading: &Reading<'_>, subject: &Subject
     let changes_style = policy.overrides.adopt
         && reading
             .cluster
-            .state
-            .state()
+            .known_state()
             .is_some_and(|state| state.lock != policy.lock);
     let style = changes_style.then_some(LockStyle::Both);
 

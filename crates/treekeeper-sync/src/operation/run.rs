@@ -70,7 +70,7 @@ impl LastSync {
     /// Returns the last sync that a reading shows.
     pub fn of(cluster: &ClusterReading) -> LastSync {
         LastSync {
-            generation: cluster.state.state().map(|state| state.generation),
+            generation: cluster.known_state().map(|state| state.generation),
             commit: cluster.compared_commit(),
         }
     }

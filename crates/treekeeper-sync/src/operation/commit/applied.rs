@@ -40,7 +40,7 @@ pub(crate) async fn report_applied(run: &mut Run<'_>, reading: &Reading<'_>, pro
 
 /// Adds a note if an edit changed managed znodes: the change is drift until the files have it too.
 fn note_drift(plan: &Plan, cluster: &ClusterReading, receipt: &mut Receipt) {
-    let Some(state) = cluster.state.state() else {
+    let Some(state) = cluster.known_state() else {
         return;
     };
 

@@ -161,7 +161,7 @@ fn commit_outcome(
     cluster: &ClusterReading,
     progress: &Progress<'_>,
 ) -> CommitOutcome {
-    let Some(state) = cluster.state.state() else {
+    let Some(state) = cluster.known_state() else {
         return CommitOutcome::Unknown;
     };
 

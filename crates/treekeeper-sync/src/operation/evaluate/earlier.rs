@@ -80,7 +80,7 @@ impl<'a> Deployment<'a> {
 
     /// Returns the commits whose syncs were interrupted since the last complete one.
     pub(crate) fn interrupted_commits(&self) -> Vec<Revision> {
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         let applying = state.filter(|state| state.phase == Phase::Applying);
         let all = applying
             .iter()
@@ -146,7 +146,7 @@ impl<'a> Deployment<'a> {
         let target = &self.target.revision;
         let deployed = self.cluster.deployed();
         let goes_back = self.policy.intent == Intent::Rollback;
-        let left = self.cluster.state.state().and_then(|state| state.left.as_ref());
+        let left = self.cluster.known_state().and_then(|state| state.left.as_ref());
         let left =
             left.filter(|left| left.at == *target || (goes_back && Some(&left.at) == deployed.as_ref()));
 

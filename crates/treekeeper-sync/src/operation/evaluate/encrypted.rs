@@ -43,8 +43,7 @@ pub(crate) async fn reencrypted_digest(
         .is_some_and(|old| is_reencrypted(old, &new));
     let state = reading
         .cluster
-        .state
-        .state()
+        .known_state()
         .filter(|state| is_same && state.commit == deployed);
     Ok(state.and_then(|state| state.tree_sha256.clone()))
 }

@@ -29,7 +29,7 @@ impl Deployment<'_> {
 
     /// Returns the managed roots of earlier commits that this one doesn't define.
     pub(crate) fn possible_orphans(&self) -> BTreeSet<Box<str>> {
-        let Some(state) = self.cluster.state.state() else {
+        let Some(state) = self.cluster.known_state() else {
             return BTreeSet::new();
         };
         let desired = self.desired;
@@ -111,7 +111,7 @@ impl Deployment<'_> {
             }
 
             let shown = printable(path.as_str());
-            let state = self.cluster.state.state();
+            let state = self.cluster.known_state();
             if state.is_some_and(|state| state.roots.contains(root)) || self.returns_to_deployed() {
                 let warning = format!("a tree file owns {shown}, but running systems write to {data}");
                 receipt.warn_once(warning);

@@ -136,8 +136,7 @@ fn compared_commit(reading: &Reading<'_>) -> Result<Revision, End> {
     }
     let meaning = reading.operation.options.meaning();
     if cluster
-        .state
-        .state()
+        .known_state()
         .is_some_and(|state| state.other_meaning(&meaning).is_some())
     {
         return Err(unavailable("a sync has changed how the files are read"));
@@ -168,8 +167,7 @@ async fn fetch(run: &mut Run<'_>, reading: &Reading<'_>, refetches: Refetches) -
     if options.lacks_history
         && let Some(recorded) = reading
             .cluster
-            .state
-            .state()
+            .known_state()
             .and_then(|state| state.repository.clone())
     {
         repository = recorded;

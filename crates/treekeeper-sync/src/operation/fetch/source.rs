@@ -12,7 +12,7 @@ use crate::operation::{FilesRequest, Scope, ValidFiles};
 impl Versions<'_> {
     /// Returns whether the commit is from another branch than the cluster has recorded.
     pub(crate) fn changes_branch(&self) -> bool {
-        let recorded = self.cluster.state.state().and_then(|state| state.branch.as_ref());
+        let recorded = self.cluster.known_state().and_then(|state| state.branch.as_ref());
         let ours = self.target.branch.as_ref();
         recorded
             .zip(ours)
@@ -21,7 +21,7 @@ impl Versions<'_> {
 
     /// Returns the directory from which the target was deployed, if it lies before a move of the files.
     pub(crate) fn find_former_path(&self) -> Option<String> {
-        let state = self.cluster.state.state()?;
+        let state = self.cluster.known_state()?;
         let target = self.target;
         if state.other_meaning(&target.meaning).is_some() {
             return None;
@@ -43,7 +43,7 @@ impl Versions<'_> {
 
     /// Returns the directory of the deployed commit, if the settings differ in nothing else.
     pub(crate) fn moved_from(&self) -> Option<&str> {
-        let recorded = self.cluster.state.state()?.meaning.as_ref()?;
+        let recorded = self.cluster.known_state()?.meaning.as_ref()?;
         let target = self.target;
         let has_moved = *recorded != target.meaning && *recorded == target.meaning.at(&recorded.path);
         let is_other_commit = self.cluster.current()? != target.revision;

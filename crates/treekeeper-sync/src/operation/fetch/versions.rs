@@ -36,7 +36,7 @@ impl Versions<'_> {
     /// Returns whether there may be something to do at an equal version.
     pub(crate) fn compares_at_equal_version(&self) -> bool {
         let revision = &self.target.revision;
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         let is_requested = match self.policy.intent {
             Intent::Deploy => !self.policy.overrides.overwrite.is_empty(),
             Intent::Repair => true,
@@ -55,8 +55,7 @@ impl Versions<'_> {
         (self.options.prunes_deployed || self.declares_pruning())
             && self
                 .cluster
-                .state
-                .state()
+                .known_state()
                 .is_some_and(|state| !state.orphans.is_empty())
             && self.is_finished()
             && self.is_recorded()
@@ -68,8 +67,7 @@ impl Versions<'_> {
     fn declares_pruning(&self) -> bool {
         let is_orphan = |root: &ZnodePath| {
             self.cluster
-                .state
-                .state()
+                .known_state()
                 .is_some_and(|state| state.orphans.contains(&root.as_str()[1..]))
         };
         self.policy.intent == Intent::Deploy
@@ -85,7 +83,7 @@ impl Versions<'_> {
         if !self.policy.overrides.adopt {
             return false;
         }
-        let Some(state) = self.cluster.state.state() else {
+        let Some(state) = self.cluster.known_state() else {
             return false;
         };
         let other_repository = state.repository.as_ref() != Some(&self.target.repository);
@@ -100,7 +98,7 @@ impl Versions<'_> {
     /// Returns the deployed commit if the commit that is to be synced has its tree, and so `/hosts` stays at it.
     pub fn stays_at(&self) -> Option<Revision> {
         let target = &self.target.revision;
-        let state = self.cluster.state.state()?;
+        let state = self.cluster.known_state()?;
         let deployed = state.commit.clone()?;
 
         // The files may not have been read yet; a commit that was already seen need not be read again.
@@ -173,7 +171,7 @@ impl Versions<'_> {
 
     /// Returns whether the commit was noted already.
     pub(crate) fn is_noted(&self) -> bool {
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         state.is_some_and(|state| state.has_seen(&self.target.revision))
     }
 }

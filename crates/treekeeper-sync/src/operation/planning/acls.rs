@@ -284,7 +284,7 @@ impl AclPlanner<'_> {
         let mut own = configured.cloned().unwrap_or_else(|| authenticated(&session));
 
         // If `self` covered more identities in earlier syncs, applying the rules would lock those out.
-        let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
+        let recorded = self.cluster.known_state().map_or(&[][..], |it| &it.identities);
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
         if !dropped.is_empty() && self.has_acl_rules() && !self.policy.overrides.adopt {

@@ -178,7 +178,7 @@ impl<'a> Deployment<'a> {
 
     /// Returns whether the `prune` entry of an orphan is suggested, although an orphan blocks nothing.
     fn suggests_pruning(&self, orphan: &Orphan) -> bool {
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         let is_new = state.is_none_or(|state| !state.orphans.contains(&orphan.path.as_str()[1..]));
         // A plan against a snapshot does not know which entries the cluster accepts.
         self.options.allow_from_git.contains(&AllowKind::Prune) || (is_new && self.redaction.is_some())
@@ -187,8 +187,7 @@ impl<'a> Deployment<'a> {
     fn takes_effect(&self, entry: &'a Allowance, plan: &Plan, reindexed: &[String]) -> bool {
         let earlier = self
             .cluster
-            .state
-            .state()
+            .known_state()
             .and_then(|state| state.allowed.as_ref());
         let loses_under = |top: &ZnodePath| {
             let mut changes = plan.changes.iter();

@@ -184,7 +184,7 @@ impl Deployment<'_> {
         if plan.losses.is_empty() {
             return None;
         }
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         let roots = state.iter().flat_map(|state| state.roots.iter());
         let orphans = state.iter().flat_map(|state| &state.orphans);
         let orphans = orphans.filter(|orphan| !self.is_returning_file(orphan));

@@ -203,7 +203,7 @@ impl Deployment<'_> {
     ///
     /// Evaluating a second commit would nearly double the time of a one-shot sync; a daemon has it in memory.
     fn proved_deployed(&self, plan: &Plan, live: &LiveTree) -> Option<DesiredTree> {
-        let state = self.cluster.state.state()?;
+        let state = self.cluster.known_state()?;
         // The plan does not cover unreadable znodes, and the digest does not cover decrypted data.
         let is_partial =
             self.redaction.is_some() || !plan.denied.is_empty() || !self.secret_paths().is_empty();

@@ -164,7 +164,7 @@ fn check_rules<'a>(
     }
 
     CheckRules {
-        generation: reading.cluster.state.state().map_or(0, |state| state.generation),
+        generation: reading.cluster.known_state().map_or(0, |state| state.generation),
         removable: &reading.policy.overrides.remove_configset,
         automatic: reading.operation.owes_reloads(),
         goes_back: goes_back(reading),

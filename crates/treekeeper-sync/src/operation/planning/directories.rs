@@ -19,7 +19,7 @@ impl Deployment<'_> {
         if self.desired.directories.is_empty() {
             return None;
         }
-        let state = self.cluster.state.state()?;
+        let state = self.cluster.known_state()?;
 
         // The marker of an interrupted sync has already listed the former roots as orphans.
         let orphans = self.cluster.state.is_applying().then_some(&state.orphans);
@@ -54,8 +54,7 @@ impl Deployment<'_> {
         // What an earlier sync has left of a file stays for the same reason as then.
         let left = self
             .cluster
-            .state
-            .state()
+            .known_state()
             .filter(|state| state.phase == Phase::Clean);
         for root in left.iter().flat_map(|state| &state.orphans) {
             if self.desired.lacks_file(&ZnodePath::root().join(root)) {
@@ -116,7 +115,7 @@ impl Deployment<'_> {
 
     /// Returns the root of a znode that a rollback must keep, because it brings the root's file back or has done so.
     fn returned_root<'p>(&self, path: &'p ZnodePath) -> Option<&'p str> {
-        let state = self.cluster.state.state()?;
+        let state = self.cluster.known_state()?;
         let root = self.desired.root_of(path)?;
         let is_returning = self.policy.intent == Intent::Rollback
             && !state.roots.contains(root)

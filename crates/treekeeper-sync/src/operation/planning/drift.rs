@@ -132,7 +132,7 @@ impl Deployment<'_> {
     /// Returns whether a sync that lacks the deployed commit must take all live data for other clients' writes.
     fn spares_unknown_writes(&self) -> bool {
         // Another repository and other layers are refused by themselves, unless they are adopted.
-        let was_synced = self.cluster.state.state().is_some_and(|state| {
+        let was_synced = self.cluster.known_state().is_some_and(|state| {
             state.commit.is_some()
                 && state
                     .repository

@@ -55,7 +55,7 @@ impl Deployment<'_> {
 
     /// Returns the roots that a commit with a new root drops, if the deployed commit ignores any znode.
     pub(crate) fn renamed_roots(&self) -> Vec<ZnodePath> {
-        let Some(state) = self.cluster.state.state().filter(|state| state.ignores) else {
+        let Some(state) = self.cluster.known_state().filter(|state| state.ignores) else {
             return Vec::new();
         };
         if self

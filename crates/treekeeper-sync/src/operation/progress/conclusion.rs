@@ -69,8 +69,7 @@ impl Progress<'_> {
         if versions.changes_branch() {
             let former = versions
                 .cluster
-                .state
-                .state()
+                .known_state()
                 .and_then(|state| state.branch.clone());
             self.branch.branches = former.zip(versions.target.branch.clone());
         }

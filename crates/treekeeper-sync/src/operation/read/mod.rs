@@ -37,12 +37,11 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         altered_by_hand: altered_by_hand(&cluster),
     };
     let mut roots = cluster
-        .state
-        .state()
+        .known_state()
         .into_iter()
         .flat_map(|state| state.roots.iter());
     run.receipt.files.has_configset = roots.any(|root| root.split('/').any(|name| name == "configs"));
-    if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
+    if let odd @ 1.. = cluster.known_state().map_or(0, |state| state.odd_roots) {
         run.receipt
             .notes
             .push(format!("skipped {odd} invalid znode names in {ROOTS_PATH}"));
@@ -86,13 +85,13 @@ impl Reading<'_> {
 
     /// Takes the last reading, after which nothing is written.
     pub(crate) fn finish_with(&mut self, receipt: &mut Receipt, cluster: ClusterReading) {
-        receipt.generation = cluster.state.state().map(|state| state.generation);
+        receipt.generation = cluster.known_state().map(|state| state.generation);
         self.cluster = cluster;
     }
 
     /// Records the reading in the receipt, and in the cache, whose ACLs it may invalidate.
     fn record(&self, run: &mut Run<'_>) {
-        run.receipt.generation = self.cluster.state.state().map(|state| state.generation);
+        run.receipt.generation = self.cluster.known_state().map(|state| state.generation);
         if let Some(cache) = run.cache {
             cache
                 .acls
@@ -164,7 +163,7 @@ impl Reading<'_> {
     pub(crate) fn prefetch_scope(&self, run: &Run<'_>) -> Scope {
         let may_prefetch =
             !self.operation.takes_lock() && run.cache.is_none() && self.operation.options.within.is_none();
-        let state = self.cluster.state.state();
+        let state = self.cluster.known_state();
         let state = state.filter(|state| may_prefetch && !state.ignores);
         let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         Scope::of_roots(roots.map(String::as_str))
@@ -193,8 +192,7 @@ impl Reading<'_> {
     pub(crate) fn marker_stands(&self) -> bool {
         let cluster = &self.cluster;
         let ours = cluster
-            .state
-            .state()
+            .known_state()
             .is_some_and(|state| state.sync_id == self.operation.context.sync_id);
         ours && cluster.state.is_applying() && cluster.version() == Ok(ClusterVersion::Paused)
     }
@@ -202,7 +200,7 @@ impl Reading<'_> {
 
 /// Returns whether the version in `/hosts` differs from the version that the last sync left there.
 fn altered_by_hand(cluster: &ClusterReading) -> bool {
-    let Some(state) = cluster.state.state() else {
+    let Some(state) = cluster.known_state() else {
         return false;
     };
     let Some(deployed) = &state.commit else {

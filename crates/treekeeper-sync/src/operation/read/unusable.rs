@@ -7,7 +7,7 @@ use treekeeper_model::remedy::Fix;
 use treekeeper_model::{Failure, Observed, quoted};
 
 pub(in crate::operation) fn unusable_hosts(cluster: &ClusterReading, fault: &HostsFault) -> Failure {
-    let was_synced = cluster.state.state().is_some_and(|state| state.generation > 0);
+    let was_synced = cluster.known_state().is_some_and(|state| state.generation > 0);
     let fix = match fault {
         HostsFault::NoVersion | HostsFault::NotProperties if !was_synced => Fix::ChooseHostsPath,
         HostsFault::NoVersion | HostsFault::Invalid(_) => Fix::SetClusterVersion,

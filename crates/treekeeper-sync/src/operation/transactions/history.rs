@@ -39,7 +39,7 @@ impl Assembler<'_> {
             .then(|| entry_path(EDITS_PATH, number));
         let is_edit = matches!(self.operation.goal, Goal::Edit(_));
         // An edit does not create treekeeper's own znodes just to appear in the history.
-        let is_listed = !is_edit || self.cluster.state.state().is_some() || entry.saved + entry.not_saved > 0;
+        let is_listed = !is_edit || self.cluster.known_state().is_some() || entry.saved + entry.not_saved > 0;
 
         match reserved {
             // Complete the provisional entry in place; -1 matches any data version.
@@ -134,7 +134,7 @@ impl Assembler<'_> {
 
         // While batches are applied, `/hosts` is paused and only the state knows the previous version.
         let from = if self.cluster.state.is_applying() {
-            self.cluster.state.state().and_then(ClusterState::version_before)
+            self.cluster.known_state().and_then(ClusterState::version_before)
         } else {
             self.cluster.version().ok()
         };
@@ -158,8 +158,7 @@ impl Assembler<'_> {
         let path = self.deployment.map(|it| it.versions.target_meaning().path);
         let recorded = self
             .cluster
-            .state
-            .state()
+            .known_state()
             .and_then(|state| Some(state.meaning.as_ref()?.path.clone()));
 
         Entry {

@@ -22,11 +22,11 @@ impl KnownCommits {
     /// Returns the commits that `cluster` records.
     pub fn of(cluster: &ClusterReading) -> KnownCommits {
         // While batches are applied, the state names the previous commit but the repository of the new commit.
-        let state = cluster.state.state().filter(|state| state.phase == Phase::Clean);
+        let state = cluster.known_state().filter(|state| state.phase == Phase::Clean);
         let root = state.and_then(|state| Some((state.commit.clone()?, state.repository.clone()?)));
         KnownCommits {
             deployed: cluster.deployed(),
-            branch: cluster.state.state().and_then(|state| state.branch.clone()),
+            branch: cluster.known_state().and_then(|state| state.branch.clone()),
             root,
             chosen: None,
         }

@@ -422,13 +422,7 @@ impl Differ<'_> {
             );
             data = written_over(new, &old.data);
         }
-        self.parts.sets.push(Change::Set {
-            path,
-            data,
-            old: old.data.clone(),
-            version: old.version,
-            czxid: old.czxid,
-        });
+        self.parts.sets.push(Change::set(path, data, old));
     }
 
     fn may_be_absent(&self, id: NodeId) -> bool {

@@ -45,7 +45,8 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::{
-    DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid, counted,
+    DataVersion, DesiredTree, KeyConflicts, LiveNode, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
+    counted,
 };
 use treekeeper_secrets::Neighbors;
 
@@ -162,16 +163,31 @@ impl Change {
         }
     }
 
-    /// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
-    pub fn sort(changes: &mut Vec<Change>) {
-        let rank = |change: &Change| match change {
+    /// Returns the place of the change's kind in a plan, which creates, then sets, then deletes.
+    pub fn rank(&self) -> usize {
+        match self {
             Change::Create { .. } => 0,
             Change::Set { .. } => 1,
             Change::Delete { .. } => 2,
-        };
+        }
+    }
+
+    /// Returns the change that replaces the data of a live znode.
+    pub fn set(path: ZnodePath, data: SharedBytes, live: &LiveNode) -> Change {
+        Change::Set {
+            path,
+            data,
+            old: live.data.clone(),
+            version: live.version,
+            czxid: live.czxid,
+        }
+    }
+
+    /// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
+    pub fn sort(changes: &mut Vec<Change>) {
         changes.sort_by(|one, other| match (one, other) {
             (Change::Delete { .. }, Change::Delete { .. }) => other.path().cmp(one.path()),
-            _ => (rank(one), one.path()).cmp(&(rank(other), other.path())),
+            _ => (one.rank(), one.path()).cmp(&(other.rank(), other.path())),
         });
         changes.dedup_by(|one, other| one.path() == other.path());
     }

@@ -30,13 +30,9 @@ impl OwnedDifferences {
                 && !found.is_unread()
                 && differs(desired, id, &found.data)
             {
-                owned.differing.push(Change::Set {
-                    path,
-                    data: desired.tree.content(id).data.clone(),
-                    old: found.data.clone(),
-                    version: found.version,
-                    czxid: found.czxid,
-                });
+                owned
+                    .differing
+                    .push(Change::set(path, desired.tree.content(id).data.clone(), found));
             }
         }
 

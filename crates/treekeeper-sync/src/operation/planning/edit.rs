@@ -116,13 +116,7 @@ fn with_data(path: &ZnodePath, node: &LiveNode, data: SharedBytes, is_same: bool
         ..Plan::default()
     };
     if !is_same {
-        plan.changes.push(Change::Set {
-            path: path.clone(),
-            data,
-            old: node.data.clone(),
-            version: node.version,
-            czxid: node.czxid,
-        });
+        plan.changes.push(Change::set(path.clone(), data, node));
     }
     plan
 }

@@ -57,13 +57,7 @@ pub(crate) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
             (Some(node), Some(data)) if node.data == data && node.data.is_null() == data.is_null() => {
                 plan.unchanged += 1
             }
-            (Some(node), Some(data)) => sets.push(Change::Set {
-                path,
-                data,
-                old: node.data.clone(),
-                version: node.version,
-                czxid: node.czxid,
-            }),
+            (Some(node), Some(data)) => sets.push(Change::set(path, data, node)),
         }
     }
 

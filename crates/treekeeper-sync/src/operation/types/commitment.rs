@@ -265,11 +265,6 @@ fn is_chained(first: &Transaction, second: &Transaction) -> bool {
 /// Returns whether creates come first and deletes last, with parents created before their children and deleted after
 /// them.
 fn is_in_order(changes: &[Change]) -> bool {
-    let rank = |change: &Change| match change {
-        Change::Create { .. } => 0,
-        Change::Set { .. } => 1,
-        Change::Delete { .. } => 2,
-    };
     changes.windows(2).all(|pair| {
         let first = &pair[0];
         let second = &pair[1];
@@ -278,7 +273,7 @@ fn is_in_order(changes: &[Change]) -> bool {
         match (first, second) {
             (Change::Create { .. }, Change::Create { .. }) => !is_below(first, second),
             (Change::Delete { .. }, Change::Delete { .. }) => !is_below(second, first),
-            _ => rank(first) <= rank(second),
+            _ => first.rank() <= second.rank(),
         }
     })
 }

@@ -33,11 +33,8 @@ pub async fn plan<S: Service>(
     };
     let runtime = service.runtime();
     let cancel = &runtime.child(run.cancel);
-    let mut silent = Run {
-        connection: &mut *run.connection,
-        updates: &S::unread_updates(),
-        cancel,
-    };
+    let updates = &S::unread_updates();
+    let mut silent = Run::new(run.connection, updates, cancel);
 
     let planning = async {
         let admitted = Box::pin(admit(service, &request, trigger, &mut silent))

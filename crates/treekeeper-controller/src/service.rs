@@ -211,6 +211,17 @@ pub struct Run<'a, S: Service> {
     pub cancel: &'a Cancel<S>,
 }
 
+impl<'a, S: Service> Run<'a, S> {
+    /// Returns the context of a request on this connection.
+    pub fn new(connection: &'a mut S::Connection, updates: &'a S::Updates, cancel: &'a Cancel<S>) -> Self {
+        Run {
+            connection,
+            updates,
+            cancel,
+        }
+    }
+}
+
 /// The results of one attempt at the owed steps.
 #[derive(Default)]
 pub struct Round {

@@ -280,11 +280,8 @@ impl<P: Process> Observer<P> {
             return None;
         }
 
-        let mut run = Run {
-            connection,
-            updates: &P::Service::unread_updates(),
-            cancel: ended,
-        };
+        let updates = &P::Service::unread_updates();
+        let mut run = Run::new(connection, updates, ended);
         let receipt = self
             .service
             .drive(Task::Compare(&deployed, changes.common()), &mut run)

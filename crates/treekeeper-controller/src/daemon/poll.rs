@@ -239,11 +239,7 @@ impl<P: Process> Daemon<P> {
         let aborts = self.controls.aborts.subscribe();
         let (updates, mut events) = P::Service::updates();
         let fetched = Signal::new(None);
-        let mut run = Run {
-            connection,
-            updates: &updates,
-            cancel,
-        };
+        let mut run = Run::new(connection, &updates, cancel);
 
         // The event `VcsVersion` carries the commit that the task has resolved.
         let logging = async {

@@ -76,11 +76,8 @@ impl<P: Process> Daemon<P> {
                 .amend(self.publisher.known().1, |known| known.clone_from(&status.known));
             pending().await
         };
-        let mut run = Run {
-            connection,
-            updates: &P::Service::unread_updates(),
-            cancel,
-        };
+        let updates = &P::Service::unread_updates();
+        let mut run = Run::new(connection, updates, cancel);
         self.known.recovery.rollback =
             first(foresight::rollback(&self.service, &status, &mut run), meanwhile).await;
     }

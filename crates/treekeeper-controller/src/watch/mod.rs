@@ -326,14 +326,10 @@ impl<'a, S: Service> Watch<'a, S> {
         let task = Task::Compare(deployed, Some(subtree).filter(|it| !it.is_root()));
         let updates = &S::unread_updates();
         let cancel = self.cancel;
-        let receipt = Box::pin(self.service.drive(
-            task,
-            &mut Run {
-                connection,
-                updates,
-                cancel,
-            },
-        ))
+        let receipt = Box::pin(
+            self.service
+                .drive(task, &mut Run::new(connection, updates, cancel)),
+        )
         .await;
         if let Drift::Unknown(why) = Drift::measured(&receipt) {
             return Err(Problem::error(why.to_string()));

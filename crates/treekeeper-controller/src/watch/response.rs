@@ -186,11 +186,8 @@ impl<S: Service> Watch<'_, S> {
             .ok()?;
         backup.is_rollback = true;
 
-        let mut run = Run {
-            connection,
-            updates: &S::unread_updates(),
-            cancel: self.cancel,
-        };
+        let updates = &S::unread_updates();
+        let mut run = Run::new(connection, updates, self.cancel);
         let (receipt, _) = restore::run(self.service, backup, &mut run).await.ok()?;
         let ended = Conclusion::of_receipt(&receipt, Command::Edit, "Restored");
         self.audit(
@@ -207,11 +204,8 @@ impl<S: Service> Watch<'_, S> {
     /// Runs a rollback on a session of its own.
     async fn sync(&self, request: &SyncRequest, trigger: &Trigger) -> Result<Receipt, Problem> {
         let mut connection = self.unless(self.service.connect()).await?;
-        let mut run = Run {
-            connection: &mut connection,
-            updates: &S::unread_updates(),
-            cancel: self.cancel,
-        };
+        let updates = &S::unread_updates();
+        let mut run = Run::new(&mut connection, updates, self.cancel);
         let receipt = match admit(self.service, request, trigger, &mut run).await {
             Ok(admitted) => Ok(operate(
                 self.service,

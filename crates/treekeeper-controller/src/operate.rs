@@ -184,12 +184,7 @@ pub(super) async fn finish_forced<S: Service>(service: &S, receipt: &mut Receipt
 /// Runs the steps that are owed after a sync or a restore, even if it wrote nothing itself.
 async fn follow_up<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
     if has_follow_up(service, receipt, run) {
-        let steps = Steps {
-            service,
-            session: run.connection.session(),
-            updates: run.updates,
-            cancel: run.cancel,
-        };
+        let steps = Steps::new(service, run.connection.session(), run.updates, run.cancel);
         Box::pin(steps.after(receipt)).await;
     }
 }

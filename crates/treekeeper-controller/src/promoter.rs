@@ -124,16 +124,11 @@ impl Promoter {
     /// Records tree digests for a cluster.
     pub(super) fn note_trees(&self, name: &str, trees: BTreeMap<Revision, Option<String>>) {
         self.state.modify(|state| {
-            for member in state
-                .facts
-                .members
-                .iter_mut()
-                .filter(|member| member.name == name)
-            {
+            if let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) {
                 if member.trees.len() > TREES_MAX {
                     member.trees = Arc::default();
                 }
-                Arc::make_mut(&mut member.trees).extend(trees.clone());
+                Arc::make_mut(&mut member.trees).extend(trees);
             }
         });
     }

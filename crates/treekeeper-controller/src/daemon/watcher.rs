@@ -108,12 +108,8 @@ impl<P: Process> Watcher<P> {
         }
 
         // An earlier reload may have skipped inactive Solr replicas. They are polled until all are reloaded.
-        let steps = Steps {
-            service: &service,
-            session: connection.session(),
-            updates: &P::Service::unread_updates(),
-            cancel,
-        };
+        let updates = P::Service::unread_updates();
+        let steps = Steps::new(&service, connection.session(), &updates, cancel);
         let Some(receipt) = service
             .runtime()
             .unless_cancelled(cancel, steps.retry_skipped())

@@ -39,13 +39,28 @@ const ROUNDS_MAX: usize = 3;
 
 /// The steps of one cluster, on one session.
 pub(super) struct Steps<'a, S: Service> {
-    pub service: &'a S,
-    pub session: &'a Session<S>,
-    pub updates: &'a S::Updates,
-    pub cancel: &'a Cancel<S>,
+    service: &'a S,
+    session: &'a Session<S>,
+    updates: &'a S::Updates,
+    cancel: &'a Cancel<S>,
 }
 
-impl<S: Service> Steps<'_, S> {
+impl<'a, S: Service> Steps<'a, S> {
+    /// Returns the steps of the cluster on this session.
+    pub fn new(
+        service: &'a S,
+        session: &'a Session<S>,
+        updates: &'a S::Updates,
+        cancel: &'a Cancel<S>,
+    ) -> Self {
+        Steps {
+            service,
+            session,
+            updates,
+            cancel,
+        }
+    }
+
     /// Runs the steps that are owed after an operation, then its optional commands, and adds the result to its receipt.
     pub async fn after(&self, receipt: &mut Receipt) {
         if self.service.rules().has_steps {

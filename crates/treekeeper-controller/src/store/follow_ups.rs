@@ -49,10 +49,7 @@ pub async fn read<C: ClusterClient>(session: &C, names: Option<&[String]>) -> Re
     for name in names {
         let path = format!("{OWN_PATH}/{name}");
         if path == ADVICE_PATH {
-            let node = match session.get(&path).await {
-                Err(error) if C::is_denied(&error) => None,
-                read => read?,
-            };
+            let node = session.get_permitted(&path).await?;
             let advice = node.map(|node| Observed::<AdvisedReindexes>::parse(ADVICE_PATH, &node.data));
             stored.advice = advice.and_then(|it| it.known().ok().cloned()).unwrap_or_default();
         }

@@ -102,12 +102,7 @@ impl<'a, S: Service> Watch<'a, S> {
 
         // A commit cannot pass while steps are owed, so they run before the check.
         let updates = S::unread_updates();
-        let steps = Steps {
-            service: self.service,
-            session,
-            updates: &updates,
-            cancel: self.cancel,
-        };
+        let steps = Steps::new(self.service, session, &updates, self.cancel);
         let retried = Box::pin(steps.retry(&stored)).await?.map(Box::new);
         let stored = self
             .unless(async { Ok(follow_ups::read(session, None).await?) })
@@ -140,12 +135,8 @@ impl<'a, S: Service> Watch<'a, S> {
             return Ok(None);
         }
 
-        let steps = Steps {
-            service: self.service,
-            session,
-            updates: &S::unread_updates(),
-            cancel: self.cancel,
-        };
+        let updates = S::unread_updates();
+        let steps = Steps::new(self.service, session, &updates, self.cancel);
         let began = runtime.now();
         let mut receipt = Box::<Receipt>::default();
         self.unless(steps.check_reindexes(stored, [owed, advised], &mut receipt))

@@ -113,7 +113,7 @@ fn blockers(
 ) -> Vec<Blocker> {
     let mut blockers = unconverged(reading, &target.revision, policy, rules, now);
 
-    let recorded = reading.state.state().and_then(|state| state.repository.as_ref());
+    let recorded = reading.known_state().and_then(|state| state.repository.as_ref());
     let is_taken_over = policy.overrides.adopt && recorded.is_some_and(|root| *root != target.repository);
     // Another repository has no history in common: `--adopt` says that this is meant.
     if let Some((relation, deployed)) = &target.relation
@@ -121,7 +121,7 @@ fn blockers(
         && !is_taken_over
         && !matches!(relation, Relation::Same | Relation::Forward)
     {
-        let recorded = reading.state.state().and_then(|state| state.branch.as_ref());
+        let recorded = reading.known_state().and_then(|state| state.branch.as_ref());
         let is_followed = target
             .branch
             .as_ref()
@@ -205,7 +205,7 @@ pub(crate) fn is_of(recorded: &Revision, target: &Target) -> bool {
 ///
 /// Another repository is a blocker by itself, so its settings are not compared.
 pub(crate) fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocker> {
-    let state = reading.state.state()?;
+    let state = reading.known_state()?;
     let recorded = state.other_meaning(&target.meaning)?;
     let is_ours = state
         .repository
@@ -219,7 +219,7 @@ pub(crate) fn other_meaning(reading: &ClusterReading, target: &Target) -> Option
 
 /// Returns a blocker if the configured lock would not exclude the previous syncers.
 pub(crate) fn other_lock(reading: &ClusterReading, policy: &Policy) -> Option<Blocker> {
-    let state = reading.state.state()?;
+    let state = reading.known_state()?;
     let differs = state.lock != policy.lock && state.generation > 0 && !policy.overrides.adopt;
     differs.then_some(Blocker::OtherLock {
         recorded: state.lock,
@@ -245,7 +245,7 @@ pub(crate) fn protections(
     repository: &[Glob],
     reading: &ClusterReading,
 ) -> Vec<Protection> {
-    let remembered = reading.state.state().map(|state| state.protected.as_slice());
+    let remembered = reading.known_state().map(|state| state.protected.as_slice());
     let remembered: Vec<Glob> = remembered
         .unwrap_or_default()
         .iter()

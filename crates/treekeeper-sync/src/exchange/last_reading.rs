@@ -6,22 +6,18 @@
 
 use std::fmt::Display;
 
+use smart_default::SmartDefault;
 use treekeeper_model::cluster::ClusterReading;
 
 use crate::operation::CommitAnswer;
 
 /// An operation's latest reading of the cluster.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub struct LastReading {
     /// The number of the connection on which the reading began.
     connection: u64,
+    #[default(ClusterReading::never_synced())]
     cluster: ClusterReading,
-}
-
-impl Default for LastReading {
-    fn default() -> LastReading {
-        LastReading::new(0, &ClusterReading::never_synced())
-    }
 }
 
 impl LastReading {

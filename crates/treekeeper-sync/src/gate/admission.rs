@@ -197,8 +197,7 @@ pub(super) fn replaced_before_heal(reading: &ClusterReading, target: &Target) ->
     let is_there = reading.current().as_ref() == Some(commit)
         || reading.version().is_ok_and(|version| version.is(commit))
         || reading
-            .state
-            .state()
+            .known_state()
             .is_some_and(|state| state.to.as_ref() == Some(commit));
     (!is_there).then(|| Withheld {
         commit: commit.clone(),

@@ -348,19 +348,12 @@ impl Blocker {
             Blocker::NoBackup { .. } => Code::NO_BACKUP,
             Blocker::Acl { fault, .. } => fault.code(),
             Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
-            Blocker::Withheld(Withheld {
-                lift: LiftBlocker::FailedCommit,
-                ..
-            }) => Code::FAILED_COMMIT,
-            Blocker::Withheld(Withheld {
-                lift: LiftBlocker::Pause,
-                ..
-            }) => Code::PAUSED,
-            Blocker::Withheld(Withheld {
-                lift: LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards,
-                ..
-            }) => Code::SAFEGUARDS,
-            Blocker::Withheld(_) => Code::PROMOTION,
+            Blocker::Withheld(withheld) => match withheld.lift {
+                LiftBlocker::FailedCommit => Code::FAILED_COMMIT,
+                LiftBlocker::Pause => Code::PAUSED,
+                LiftBlocker::Safeguards { .. } | LiftBlocker::DaemonSafeguards => Code::SAFEGUARDS,
+                _ => Code::PROMOTION,
+            },
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,

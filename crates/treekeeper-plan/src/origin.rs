@@ -51,14 +51,6 @@ impl Origins {
         })
     }
 
-    /// Returns the origins for a plan over znodes that were not written since the deployed commit: no change is drift.
-    pub fn of_commit(plan: &Plan) -> Origins {
-        Origins {
-            all: vec![Origin::Commit; plan.changes.len()],
-            deployed: Vec::new(),
-        }
-    }
-
     /// Attributes each change to the commit, to drift or to both, given its data in the deployed commit.
     fn new(plan: &Plan, deployed: impl Fn(&Change) -> Option<SharedBytes>) -> Origins {
         // A top-level znode that is deleted entirely is pruned: an earlier commit defined it, and the deployed commit

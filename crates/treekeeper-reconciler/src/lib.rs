@@ -127,8 +127,9 @@ pub enum Ending {
 }
 
 /// Whether the last comparison and the watches together account for every write to the tree.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Verified {
+    #[default]
     No,
     /// The running comparison will account for every write, if it succeeds.
     Comparing,
@@ -136,7 +137,7 @@ enum Verified {
 }
 
 /// The state machine that schedules a daemon's tasks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Reconciler {
     schedule: Schedule,
     jitter: Jitter,
@@ -176,24 +177,14 @@ impl Reconciler {
         Reconciler {
             schedule,
             jitter: Jitter(seed),
-            role: None,
-            has_led: false,
-            holds: Holds::default(),
-            queued_actions: 0,
             join_at: now,
             poll: DueTime::new(now),
             comparison: DueTime::new(now),
-            verified: Verified::No,
-            has_compared: false,
-            change_check_at: None,
             last_change_check: now,
-            hooks: WebhookCoalescer::default(),
             rate_limiter: RateLimiter::new(now),
-            is_blocked: false,
-            failed_polls: 0,
-            failed_joins: 0,
             succeeded: now,
             git_answered: now,
+            ..Reconciler::default()
         }
     }
 

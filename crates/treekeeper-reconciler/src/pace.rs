@@ -13,7 +13,7 @@ const BURST_TASKS_MAX: u32 = 30;
 const PACES_PER_TASK: u32 = 2;
 
 /// The due time of a recurring task: its scheduled time, or an earlier time that an event has requested.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct DueTime {
     scheduled: Moment,
     asked: Option<Moment>,
@@ -89,7 +89,7 @@ impl WebhookCoalescer {
 }
 
 /// The rate limit for tasks: a token bucket of [`BURST_TASKS_MAX`], which refills within a minute at the default pace.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RateLimiter {
     /// When the bucket will be full if no other task starts.
     full_at: Moment,
@@ -113,7 +113,7 @@ impl RateLimiter {
 }
 
 /// A seeded random number generator (SplitMix64) for jitter between daemons.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Jitter(pub(super) u64);
 
 impl Jitter {

@@ -10,11 +10,13 @@ use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::HistoryRecord;
 use treekeeper_model::lock_queue::Contender;
 use treekeeper_plan::Plan;
+use treekeeper_process::progress::NOTE;
 use treekeeper_sync::exchange::{Client, Found};
 use treekeeper_sync::operation::{Denial, Depth, OpFault};
 
 use super::answer::stat_of;
 use super::exchange::UNREADABLE_PAUSE;
+use super::session::QUIET_MAX;
 use super::{Session, ZkError, contenders, denied, read_cluster, read_history};
 use crate::runtime::Tokio;
 
@@ -81,8 +83,18 @@ impl Client for Session {
         Ok(read_cluster(self, Depth::Hosts).await?.hosts)
     }
 
+    /// Warns of a long outage.
     async fn reconnected(&self) {
-        Session::reconnected(self).await;
+        let warning = async {
+            self.client.disconnected().await;
+            tokio::time::sleep(QUIET_MAX).await;
+            tracing::warn!(target: NOTE, "the connection to ZooKeeper was lost; reconnecting");
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = self.client.reconnected() => {}
+            () = warning => {}
+        }
     }
 }
 

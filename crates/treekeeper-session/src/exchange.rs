@@ -12,7 +12,7 @@ use treekeeper_model::{LiveTree, ZnodePath, Zxid};
 use treekeeper_sync::exchange::{
     Created, Fault, Found, Kind, Mode, Multi, NewNode, Read, Transport, Write, ZkReply, ZkRequest,
 };
-use treekeeper_sync::operation::Scope;
+use treekeeper_sync::operation::{OpFault, Scope};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::{NewAcls, wire_acl};
@@ -43,7 +43,35 @@ impl Transport for Session {
     }
 
     fn error_of(&self, fault: Fault) -> ZkError {
-        Session::error_of(self, fault)
+        let other = |action: String, reason: String| ZkError::Other { action, reason };
+        match fault {
+            Fault::Refused {
+                path,
+                cause: OpFault::NoNode,
+                ..
+            } => self.no_node(&path),
+            Fault::Refused {
+                action,
+                path,
+                cause: OpFault::NoAuth,
+            } => ZkError::Denied { action, path },
+            Fault::Refused {
+                action,
+                path,
+                cause: OpFault::InvalidAcl,
+            } => ZkError::of(action, &path, &Error::Server(ErrorCode::InvalidAcl)),
+            Fault::Contended { action, path, tries } => other(
+                about(action, &path),
+                format!("other clients changed the znode {tries} times in a row"),
+            ),
+            Fault::Refused { action, path, cause } => other(about(action, &path), cause.to_string()),
+            Fault::NoChroot if self.chroot().is_empty() => ZkError::NoNode("/".to_owned()),
+            Fault::NoChroot => ZkError::NoChroot(self.chroot().to_owned()),
+            Fault::Unexpected { action, path, reason } => other(about(action, &path), reason),
+            Fault::Interrupted { action, tries } => ZkError::Breaks { action, tries },
+            Fault::SessionUnusable { action } => ZkError::SessionLost(action),
+            Fault::Other { action, reason } => other(action.to_owned(), reason),
+        }
     }
 
     async fn send(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {

@@ -8,7 +8,7 @@ use futures_util::stream::{FuturesOrdered, StreamExt};
 use treekeeper_model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
 use treekeeper_plan::JUTE_MAXBUFFER;
 use treekeeper_sync::exchange::{
-    Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
+    Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, Transport, TreeReader,
 };
 use treekeeper_sync::operation::{OpFault, Scope};
 use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading, Stat};

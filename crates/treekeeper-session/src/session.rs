@@ -79,7 +79,7 @@ impl Presence {
 const NO_QUORUM: &str =
     "the servers have no quorum; reading from a read-only server, so the data may be stale";
 /// The delay before a wait is reported to the user.
-const QUIET_MAX: Duration = Duration::from_millis(1_500);
+pub(super) const QUIET_MAX: Duration = Duration::from_millis(1_500);
 /// How long closing waits for the server.
 const CLOSE_MAX: Duration = Duration::from_secs(2);
 /// The pause before a request is repeated.
@@ -177,20 +177,6 @@ impl Session {
         SessionKey {
             id: self.id(),
             password: hex(&self.client.key().password),
-        }
-    }
-
-    /// Waits until a lost connection is restored, or the session has ended; warns of a long outage.
-    pub(crate) async fn reconnected(&self) {
-        let warning = async {
-            self.client.disconnected().await;
-            tokio::time::sleep(QUIET_MAX).await;
-            tracing::warn!(target: NOTE, "the connection to ZooKeeper was lost; reconnecting");
-            std::future::pending().await
-        };
-        tokio::select! {
-            () = self.client.reconnected() => {}
-            () = warning => {}
         }
     }
 

@@ -9,7 +9,7 @@ mod decide;
 
 use std::time::Duration;
 
-use decide::Decision;
+use decide::{Decision, Effect};
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, HostsNode, Pin, StateNode};
 use treekeeper_model::code::Code;
@@ -81,7 +81,7 @@ impl Command {
 
     /// Applies the command's write to a copy of the cluster.
     pub fn apply_to(&self, cluster: &mut ClusterReading, at: Timestamp) {
-        let Decision::Write { ops, .. } = decide::decide(self, "", at, cluster) else {
+        let Decision::Write(ops, _) = decide::decide(self, "", at, cluster) else {
             return;
         };
 
@@ -256,12 +256,6 @@ pub struct Intervention {
     reviewed: Option<Reviewed>,
 }
 
-/// A transaction that was sent, and the ending that it leads to.
-struct Sent {
-    version: Option<ClusterVersion>,
-    ending: Ending,
-}
-
 impl Intervention {
     /// Returns an intervention by an actor, such as `user@machine`, that has not begun.
     pub fn new(command: Command, by: &str, at: Timestamp) -> Intervention {
@@ -284,7 +278,7 @@ impl Intervention {
         let is_by_agent = matches!(self.command, Command::StopFailed { .. });
         let mut depth = Depth::Versions;
         let mut may_write_state = true;
-        let mut unanswered: Option<Sent> = None;
+        let mut unanswered: Option<Effect> = None;
         let mut tries = 0;
         loop {
             let mut cluster = match shell.read_cluster(depth).await {
@@ -319,7 +313,7 @@ impl Intervention {
             }
             let (ops, sent) = match decide::decide(&self.command, &self.by, self.at, &cluster) {
                 Decision::End(ending) => return ending,
-                Decision::Write { ops, version, ending } => (ops, Sent { version, ending }),
+                Decision::Write(ops, effect) => (ops, effect),
             };
 
             tries += 1;
@@ -346,7 +340,7 @@ impl Intervention {
     }
 
     /// Reads on a new session whether a transaction of the lost session was applied.
-    async fn read_outcome(&self, shell: &mut impl InterventionShell, sent: Sent, depth: Depth) -> Ending {
+    async fn read_outcome(&self, shell: &mut impl InterventionShell, sent: Effect, depth: Depth) -> Ending {
         if shell.reopen().await.is_ok()
             && let Ok(cluster) = shell.read_cluster(depth).await
             && self.is_applied(&sent, &cluster)
@@ -365,7 +359,7 @@ impl Intervention {
     }
 
     /// Returns whether the cluster shows the effect of the sent transaction.
-    fn is_applied(&self, sent: &Sent, cluster: &ClusterReading) -> bool {
+    fn is_applied(&self, sent: &Effect, cluster: &ClusterReading) -> bool {
         match &self.command {
             Command::Repin { pin, .. } => cluster.pin() == Some(pin),
             Command::Unpin => cluster.pin().is_none(),

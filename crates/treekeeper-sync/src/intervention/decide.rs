@@ -19,14 +19,15 @@ use crate::operation::Op;
 pub(super) enum Decision {
     /// Nothing is written.
     End(Ending),
-    /// A transaction is written, with the ending that it leads to.
-    Write {
-        /// One transaction.
-        ops: Vec<Op>,
-        /// The new version of `/hosts`, if it changes.
-        version: Option<ClusterVersion>,
-        ending: Ending,
-    },
+    /// One transaction is written.
+    Write(Vec<Op>, Effect),
+}
+
+/// The result of a transaction that is applied.
+pub(super) struct Effect {
+    /// The new version of `/hosts`, if it changes.
+    pub(super) version: Option<ClusterVersion>,
+    pub(super) ending: Ending,
 }
 
 /// Why a cluster is stopped.
@@ -71,7 +72,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
                 return Decision::End(Ending::Refused(Refusal::Overtaken));
             }
             let mut decision = stop(cluster, by, at, Some(reason), Cause::FailedDeploy);
-            if let Decision::Write { ops, .. } = &mut decision {
+            if let Decision::Write(ops, _) = &mut decision {
                 ops.insert(0, Op::Check(host.clone(), DataVersion::ANY));
             }
             decision
@@ -371,9 +372,6 @@ fn write(
         ops.push(Op::Set(ZnodePath::fixed(STATE_PATH), state.to_bytes(), read));
     }
 
-    Decision::Write {
-        ops,
-        version: version.as_ref().map(ClusterVersion::from_value),
-        ending,
-    }
+    let version = version.as_ref().map(ClusterVersion::from_value);
+    Decision::Write(ops, Effect { version, ending })
 }

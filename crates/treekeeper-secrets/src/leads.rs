@@ -4,8 +4,6 @@ use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
-use super::shapes;
-
 /// Every key that is secret by the built-in rules contains one of these, in any case.
 ///
 /// `iden` is for `IDENTIFIED BY` in SQL, `login` also for JAAS, and `[use` for the section of Shiro's passwords.
@@ -14,12 +12,96 @@ const KEY_PARTS: [&str; 20] = [
     "recov", "sec", "see", "snm", "tok", "[use",
 ];
 
+/// Prefixes of tokens and of hashed passwords, and how many characters must follow.
+pub(super) const TOKENS: [(&str, usize); 76] = [
+    ("$1$", 10),
+    ("$2a$", 20),
+    ("$2b$", 20),
+    ("$2y$", 20),
+    ("$5$", 20),
+    ("$6$", 20),
+    ("$apr1$", 10),
+    ("$argon2", 20),
+    ("AGE-SECRET-KEY-", 10),
+    ("AIza", 30),
+    ("AKIA", 12),
+    ("ASIA", 12),
+    ("ATATT", 30),
+    ("ATBB", 28),
+    ("ATCTT", 30),
+    ("BBDC-", 30),
+    ("GR1348941", 16),
+    ("LTAI", 12),
+    ("NRAK-", 20),
+    ("PMAK-", 20),
+    ("SG.", 20),
+    ("dckr_pat_", 16),
+    ("discord.com/api/webhooks/", 10),
+    ("dop_v1_", 20),
+    ("eyJ", 20),
+    ("gho_", 16),
+    ("ghp_", 16),
+    ("ghr_", 16),
+    ("ghs_", 16),
+    ("ghu_", 16),
+    ("github_pat_", 16),
+    ("gitlab_session=", 16),
+    ("glagent-", 12),
+    ("glcbt-", 12),
+    ("gldt-", 12),
+    ("glffct-", 12),
+    ("glft-", 12),
+    ("glimt-", 12),
+    ("gloas-", 12),
+    ("glpat-", 12),
+    ("glptt-", 12),
+    ("glrt-", 12),
+    ("glrtr-", 12),
+    ("glsa_", 20),
+    ("glsoat-", 12),
+    ("glwt-", 12),
+    ("hf_", 20),
+    ("hooks.slack-gov.com/", 20),
+    ("hooks.slack.com/actions/", 10),
+    ("hooks.slack.com/commands/", 10),
+    ("hooks.slack.com/services/", 10),
+    ("hooks.slack.com/triggers/", 10),
+    ("hooks.slack.com/workflows/", 10),
+    ("hvb.", 16),
+    ("hvs.", 16),
+    ("lin_api_", 20),
+    ("npm_", 20),
+    ("pypi-", 16),
+    ("rk_live_", 10),
+    ("rk_test_", 10),
+    ("rubygems_", 20),
+    ("shpat_", 16),
+    ("shpss_", 16),
+    ("sk-", 20),
+    ("sk_live_", 10),
+    ("sk_test_", 10),
+    ("sq0csp-", 20),
+    ("tk_", 32),
+    ("whsec_", 10),
+    ("xapp-", 10),
+    ("xox", 12),
+    ("xwfp-", 10),
+    ("ya29.", 16),
+    ("{SSHA512}", 16),
+    ("{SSHA}", 16),
+    ("{noop}", 1),
+];
+
+/// The schemes of HTTP's `Authorization` header.
+pub(super) const SCHEMES: [&str; 4] = ["Bearer ", "Basic ", "bearer ", "basic "];
+
 /// The matcher of the parts of keys, followed by the prefixes of tokens.
 static MATCHER: LazyLock<AhoCorasick> = LazyLock::new(|| {
+    let prefixes = TOKENS.into_iter().map(|(prefix, _)| prefix).chain(SCHEMES);
     AhoCorasick::builder()
         .ascii_case_insensitive(true)
         .kind(Some(AhoCorasickKind::DFA))
-        .build(KEY_PARTS.into_iter().chain(shapes::token_prefixes()))
+        .build(KEY_PARTS.into_iter().chain(prefixes))
         .unwrap_or_else(|_| unreachable!("the patterns are few and short"))
 });
 

@@ -6,101 +6,13 @@ use memchr::memmem::find as find_bytes;
 use memchr::{memchr_iter, memchr3};
 
 use super::harmless::{PUBLIC_LABELS, is_placeholder};
-use super::leads::Leads;
+use super::leads::{Leads, SCHEMES, TOKENS};
 
 /// The prefix of a PEM block.
 const PEM: &[u8] = b"-----BEGIN ";
 
 /// The prefix of a PuTTY key.
 const PUTTY: &[u8] = b"PuTTY-User-Key-File-";
-
-/// Prefixes of tokens and of hashed passwords, and how many characters must follow.
-const TOKENS: [(&str, usize); 76] = [
-    ("$1$", 10),
-    ("$2a$", 20),
-    ("$2b$", 20),
-    ("$2y$", 20),
-    ("$5$", 20),
-    ("$6$", 20),
-    ("$apr1$", 10),
-    ("$argon2", 20),
-    ("AGE-SECRET-KEY-", 10),
-    ("AIza", 30),
-    ("AKIA", 12),
-    ("ASIA", 12),
-    ("ATATT", 30),
-    ("ATBB", 28),
-    ("ATCTT", 30),
-    ("BBDC-", 30),
-    ("GR1348941", 16),
-    ("LTAI", 12),
-    ("NRAK-", 20),
-    ("PMAK-", 20),
-    ("SG.", 20),
-    ("dckr_pat_", 16),
-    ("discord.com/api/webhooks/", 10),
-    ("dop_v1_", 20),
-    ("eyJ", 20),
-    ("gho_", 16),
-    ("ghp_", 16),
-    ("ghr_", 16),
-    ("ghs_", 16),
-    ("ghu_", 16),
-    ("github_pat_", 16),
-    ("gitlab_session=", 16),
-    ("glagent-", 12),
-    ("glcbt-", 12),
-    ("gldt-", 12),
-    ("glffct-", 12),
-    ("glft-", 12),
-    ("glimt-", 12),
-    ("gloas-", 12),
-    ("glpat-", 12),
-    ("glptt-", 12),
-    ("glrt-", 12),
-    ("glrtr-", 12),
-    ("glsa_", 20),
-    ("glsoat-", 12),
-    ("glwt-", 12),
-    ("hf_", 20),
-    ("hooks.slack-gov.com/", 20),
-    ("hooks.slack.com/actions/", 10),
-    ("hooks.slack.com/commands/", 10),
-    ("hooks.slack.com/services/", 10),
-    ("hooks.slack.com/triggers/", 10),
-    ("hooks.slack.com/workflows/", 10),
-    ("hvb.", 16),
-    ("hvs.", 16),
-    ("lin_api_", 20),
-    ("npm_", 20),
-    ("pypi-", 16),
-    ("rk_live_", 10),
-    ("rk_test_", 10),
-    ("rubygems_", 20),
-    ("shpat_", 16),
-    ("shpss_", 16),
-    ("sk-", 20),
-    ("sk_live_", 10),
-    ("sk_test_", 10),
-    ("sq0csp-", 20),
-    ("tk_", 32),
-    ("whsec_", 10),
-    ("xapp-", 10),
-    ("xox", 12),
-    ("xwfp-", 10),
-    ("ya29.", 16),
-    ("{SSHA512}", 16),
-    ("{SSHA}", 16),
-    ("{noop}", 1),
-];
-
-/// The schemes of HTTP's `Authorization` header.
-const SCHEMES: [&str; 4] = ["Bearer ", "Basic ", "bearer ", "basic "];
-
-/// Returns the texts with which a token begins.
-pub(super) fn token_prefixes() -> impl Iterator<Item = &'static str> {
-    TOKENS.into_iter().map(|(prefix, _)| prefix).chain(SCHEMES)
-}
 
 /// Adds the ranges of the secrets in `text` to `found`.
 pub(super) fn find(text: &str, leads: &Leads, found: &mut Vec<Range<usize>>) {

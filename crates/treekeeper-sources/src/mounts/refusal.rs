@@ -81,8 +81,8 @@ pub(super) fn no_leaves_files(declared: &DeclaredMount, skipped: &[MountEntry<'_
         "{} has no YAML, JSON or properties file to mount",
         declared.mount.from
     );
-    let help = "correct `from` or `ignore`; layout `leaves` skips hidden files, ignored files, the files of other \
-         mounts, and subdirectories unless you set `recursive = true`";
+    let help = "correct `from` or `ignore`; layout `leaves` skips hidden files, ignored files, \
+                the files of other mounts, and subdirectories unless you set `recursive = true`";
     let label = declared.label("from", "nothing to mount");
     Diagnostic::new(Code::MOUNT_EMPTY, message, label).with_help(help)
 }

@@ -21,16 +21,15 @@ use crate::supervisor::Submitted;
 pub(super) async fn post(
     Extension(kind): Extension<ActionKind>,
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     body: Bytes,
 ) -> Handled {
-    let mut request = request(&caller, kind, self::body(&body)?)?;
+    let mut request = request(&context.caller, kind, self::body(&body)?)?;
     if context.handle.are_hosts_paused() {
-        request.action.limit_to_pause(caller.role());
+        request.action.limit_to_pause(context.caller.role());
     }
 
     // The route has checked the role for this kind of action, but its options can require a higher one.
-    if let Err(denial) = context.authorize(caller.holder.as_ref(), request.action.role()) {
+    if let Err(denial) = context.require(request.action.role()) {
         return Err(forbidden(&denial).into());
     }
 
@@ -38,7 +37,7 @@ pub(super) async fn post(
     // retry without stages, goes to this cluster's supervisor.
     let is_own_retry = kind == ActionKind::Retry && context.cluster.stage.is_none();
     let Submitted { entry, problem } = match UnresolvedCommitRequest::of(&request.action) {
-        Some(requested) if !is_own_retry => context.grant(&caller, requested, &request).await?,
+        Some(requested) if !is_own_retry => context.grant(requested, &request).await?,
         _ => context.handle.submit(request).await,
     };
     match problem {

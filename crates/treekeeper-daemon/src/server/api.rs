@@ -26,7 +26,7 @@ use treekeeper_sync::action::{PathText, Role};
 
 use super::answer::{Handled, bad_request};
 use super::form::fields;
-use super::gate::{Caller, forbidden, withheld};
+use super::gate::{forbidden, withheld};
 use super::{RequestContext, answer};
 
 /// The maximum size of a response.
@@ -72,7 +72,6 @@ pub(super) struct Command {
 /// Returns the output of a read-only command. A failure of the command is part of the output, not an HTTP error.
 pub(super) async fn output(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     command: ParsedQuery<Command>,
 ) -> Response {
     let parsed = command.ok().and_then(|command| {
@@ -82,7 +81,7 @@ pub(super) async fn output(
             Some(reader) => serde_json::from_str(reader).ok()?,
             None => Invocation::default(),
         };
-        reader.set_role(caller.role());
+        reader.set_role(context.caller.role());
         Some((query, view, reader))
     });
     let Some((query, view, reader)) = parsed else {
@@ -99,7 +98,7 @@ pub(super) async fn output(
     } else {
         Role::Viewer
     };
-    if let Err(denial) = context.authorize(caller.holder.as_ref(), role) {
+    if let Err(denial) = context.require(role) {
         return forbidden(&denial);
     }
 

@@ -30,7 +30,6 @@ use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;
 
 use super::answer::Handled;
-use super::gate::Caller;
 use super::{RequestContext, actions, answer};
 use crate::supervisor::{Cluster, Submitted};
 
@@ -93,10 +92,9 @@ pub(super) async fn progress(
 pub(super) async fn post(
     Extension(kind): Extension<ActionKind>,
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     body: Bytes,
 ) -> Handled {
-    let report = context.act(&caller, kind, actions::body(&body)?).await?;
+    let report = context.act(kind, actions::body(&body)?).await?;
     let status = match report.exit() {
         Exit::Done => StatusCode::ACCEPTED,
         _ => StatusCode::SERVICE_UNAVAILABLE,
@@ -190,7 +188,6 @@ impl RequestContext {
     /// Approves, promotes, rejects or retries a commit.
     pub(super) async fn grant(
         &self,
-        caller: &Caller,
         requested: UnresolvedCommitRequest<'_>,
         request: &ActionRequest,
     ) -> Result<Submitted, Problem> {
@@ -199,7 +196,7 @@ impl RequestContext {
         let facts = self.fleet.facts();
         check_reason(requested.action, reason)?;
         if let Some(stage) = requested.stage {
-            self.permits(caller, &facts, Some(stage_named(&facts.stages, stage)?), role)?;
+            self.permits(&facts, Some(stage_named(&facts.stages, stage)?), role)?;
         }
         check_stages(&facts.stages)?;
 
@@ -209,7 +206,7 @@ impl RequestContext {
         // Take the facts again, because they may have changed while the commit was looked up.
         let facts = self.fleet.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
-        self.permits_on_commit(caller, &facts, &resolved, role)?;
+        self.permits_on_commit(&facts, &resolved, role)?;
         let entry = self.fleet.grant(new_action_id(), resolved, facts).await?;
         let entry = entry.concealed(self.fleet.hidden());
         let problem = match entry.state {
@@ -223,7 +220,6 @@ impl RequestContext {
     /// Runs an action on the `stage` of its body, or on `all` clusters.
     pub(super) async fn act(
         &self,
-        caller: &Caller,
         kind: ActionKind,
         mut body: Map<String, Value>,
     ) -> Result<FleetActionReport, Problem> {
@@ -237,16 +233,16 @@ impl RequestContext {
                 ));
             }
         };
-        let mut request = actions::request(caller, kind, body)?;
+        let mut request = actions::request(&self.caller, kind, body)?;
         if self
             .fleet
             .clusters
             .iter()
             .any(|cluster| cluster.handle.are_hosts_paused())
         {
-            request.action.limit_to_pause(caller.role());
+            request.action.limit_to_pause(self.caller.role());
         }
-        self.permits(caller, &facts, stage, request.action.role())?;
+        self.permits(&facts, stage, request.action.role())?;
 
         // A stop is stored in every cluster, also in those that the caller may not see.
         let action = FleetAction::new(request, &facts, stage)?;
@@ -261,7 +257,6 @@ impl RequestContext {
     /// halts no later stage in which the caller lacks that role.
     pub(super) fn permits_on_commit(
         &self,
-        caller: &Caller,
         facts: &Facts,
         request: &CommitRequest,
         role: Role,
@@ -269,7 +264,7 @@ impl RequestContext {
         let stages = facts.stages_of(request);
         let judged = stages
             .into_iter()
-            .try_for_each(|stage| self.permits(caller, facts, Some(stage), role));
+            .try_for_each(|stage| self.permits(facts, Some(stage), role));
         judged.map_err(|denial| {
             if request.stage.is_none() {
                 denial.with_hint(ONE_STAGE)
@@ -281,21 +276,16 @@ impl RequestContext {
         let (CommitAction::Reject, Some(stage)) = (request.action, request.stage) else {
             return Ok(());
         };
-        let mut later = (stage + 1..facts.stages.len())
-            .filter(|later| self.permits(caller, facts, Some(*later), role).is_err());
+        let mut later =
+            (stage + 1..facts.stages.len()).filter(|later| self.permits(facts, Some(*later), role).is_err());
         later.try_for_each(|later| check_not_taken(facts, &request.commit, stage, later))
     }
 
     /// Checks that the caller has a role in one stage, or in all clusters.
-    pub(super) fn permits(
-        &self,
-        caller: &Caller,
-        facts: &Facts,
-        stage: Option<usize>,
-        role: Role,
-    ) -> Result<(), Problem> {
+    pub(super) fn permits(&self, facts: &Facts, stage: Option<usize>, role: Role) -> Result<(), Problem> {
         let permits = |stage: Option<&str>| {
-            let holder = caller
+            let holder = self
+                .caller
                 .in_fleet
                 .as_ref()
                 .map(|holder| holder.within(stage))

@@ -188,7 +188,7 @@ pub(super) async fn admit(
         Err(refused) => return *refused,
     };
     // A route gets only the part of the fleet that the caller may see.
-    let Some(context) = context.limited(&caller).map(Arc::new) else {
+    let Some(context) = context.limited(caller).map(Arc::new) else {
         let reason = "your access is limited to stages that are not configured in this daemon";
         return answer::refusal(StatusCode::FORBIDDEN, reason, None);
     };
@@ -205,7 +205,6 @@ pub(super) async fn admit(
     }
 
     request.extensions_mut().insert(Arc::clone(&context));
-    request.extensions_mut().insert(caller.clone());
     let outage = || context.handle.snapshot().outage;
     if policy == AccessPolicy::SignedWebhooks {
         // The route verifies a large body while it arrives.
@@ -228,10 +227,9 @@ pub(super) async fn admit(
     };
 
     if is_for_viewers {
-        let role = HeaderValue::from_static(caller.role().into_str());
+        let role = HeaderValue::from_static(context.caller.role().into_str());
         response.headers_mut().insert(ROLE_HEADER, role);
         // The caller may read, so an error page can include the navigation.
-        response.extensions_mut().insert(caller);
         response.extensions_mut().insert(context);
     }
     response
@@ -449,6 +447,11 @@ impl RequestContext {
     /// Checks that the holder of a token, or an anonymous caller, has a role.
     pub(super) fn authorize(&self, holder: Option<&TokenHolder>, role: Role) -> Result<(), AccessDenial> {
         judge(holder, role, &self.server_config.borrow().tokens)
+    }
+
+    /// Checks that the caller has a role.
+    pub(super) fn require(&self, role: Role) -> Result<(), AccessDenial> {
+        self.authorize(self.caller.holder.as_ref(), role)
     }
 
     /// Returns the holder of a token, if the token is configured.

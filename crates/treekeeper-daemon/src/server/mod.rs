@@ -122,6 +122,8 @@ pub struct Server {
 /// The context of one request: the server, and the cluster that the request is about.
 struct RequestContext {
     server: Arc<Server>,
+    /// Anonymous until the gate has admitted the request.
+    caller: Caller,
     /// Behind the gate, only the part that the caller may see.
     fleet: Arc<Fleet>,
     /// The chosen cluster, or the first one if `is_chosen` is false.
@@ -149,13 +151,14 @@ impl Deref for RequestContext {
 }
 
 impl RequestContext {
-    /// Returns the context with the part of the fleet that a caller may see; `None` if that is empty.
-    fn limited(&self, caller: &Caller) -> Option<RequestContext> {
+    /// Returns the context of a caller, with the part of the fleet that the caller may see; `None` if that is empty.
+    fn limited(&self, caller: Caller) -> Option<RequestContext> {
         let fleet = self.fleet.limited(|stage| caller.sees(stage))?;
         let chosen = fleet.clusters.iter().find(|it| it.name == self.cluster.name);
         let cluster = Arc::clone(chosen.unwrap_or(&fleet.clusters[0]));
         Some(RequestContext {
             server: Arc::clone(&self.server),
+            caller,
             handle: cluster.handle.clone(),
             cluster,
             fleet,

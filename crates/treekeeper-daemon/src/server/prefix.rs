@@ -13,6 +13,7 @@ use axum::response::Response;
 use treekeeper_app::settings::serve::base_path;
 use treekeeper_controller::access::is_fleet_name;
 
+use super::gate::Caller;
 use super::{RequestContext, Server};
 
 /// The beginnings of the paths that are the same for all clusters.
@@ -107,6 +108,7 @@ fn choose(server: Arc<Server>, request: &mut Request, base: String) -> RequestCo
     let names_unknown_cluster = name.is_some() && named.is_none();
     RequestContext {
         server,
+        caller: Caller::default(),
         handle: cluster.handle.clone(),
         cluster,
         fleet,

@@ -19,7 +19,6 @@ use super::reads::read;
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
 use crate::server::RequestContext;
 use crate::server::form::address;
-use crate::server::gate::Caller;
 
 /// Activities on one page.
 const ROWS_MAX: usize = 100;
@@ -145,7 +144,6 @@ async fn audit(context: &RequestContext, from: usize) -> Audit {
 /// Returns the page of the activities.
 pub(crate) async fn activity(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(params): Query<ActivityParams>,
 ) -> Response {
     let audit = audit(&context, params.from).await;
@@ -181,7 +179,7 @@ pub(crate) async fn activity(
         String::new()
     };
 
-    let mut frame = Frame::new(&context, &caller, "/activity", "Activity");
+    let mut frame = Frame::new(&context, "/activity", "Activity");
     if audit.rows.is_empty() && !audit.fault.is_empty() {
         frame.poll();
     }

@@ -11,7 +11,6 @@ use axum::response::Response;
 
 use super::{Frame, show};
 use crate::server::RequestContext;
-use crate::server::gate::Caller;
 
 #[derive(Template)]
 #[template(path = "choice.html")]
@@ -23,7 +22,6 @@ struct ChoicePage<'a> {
 /// Runs the route of a cluster's page, or lists that page of each cluster.
 pub(crate) async fn unless_chosen(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -31,7 +29,7 @@ pub(crate) async fn unless_chosen(
         return next.run(request).await;
     }
     let page = ChoicePage {
-        frame: Frame::new(&context, &caller, "/fleet", "Choose a cluster"),
+        frame: Frame::new(&context, "/fleet", "Choose a cluster"),
         context: &context,
     };
     show(StatusCode::OK, &page)

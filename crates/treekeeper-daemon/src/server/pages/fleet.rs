@@ -16,7 +16,6 @@ use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
 use super::{BAD, Frame, GOOD, Part, WAIT, commit, overview, show};
 use crate::server::RequestContext;
-use crate::server::gate::Caller;
 
 /// The number of newest commits in the table, and the limit on all rows, including older commits that clusters still
 /// have.
@@ -47,22 +46,17 @@ struct FleetPage {
 }
 
 /// Returns the front page: the overview of one cluster, or the pipeline if there are several.
-pub(crate) async fn front(
-    context: Extension<Arc<RequestContext>>,
-    caller: Extension<Caller>,
-    asked: Query<Submitted>,
-) -> Response {
+pub(crate) async fn front(context: Extension<Arc<RequestContext>>, asked: Query<Submitted>) -> Response {
     if context.is_chosen {
-        overview::overview(context, caller, asked).await
+        overview::overview(context, asked).await
     } else {
-        fleet(context, caller, asked).await
+        fleet(context, asked).await
     }
 }
 
 /// Returns the pipeline page.
 pub(crate) async fn fleet(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(submitted): Query<Submitted>,
 ) -> Response {
     let answers = submitted.rows(&context).await;
@@ -75,9 +69,9 @@ pub(crate) async fn fleet(
     let statuses = context.fleet.statuses();
     let facts = context.fleet.facts();
     let report = context.fleet.report_of(&facts, &statuses);
-    let offers = Offers::new(&context, &caller, &facts, &statuses);
+    let offers = Offers::new(&context, &facts, &statuses);
 
-    let mut frame = Frame::new(&context, &caller, "/fleet", "Fleet").naming(&known);
+    let mut frame = Frame::new(&context, "/fleet", "Fleet").naming(&known);
     // The problems have the failure of a shared fetch.
     frame.git_failure.take_if(|_| !report.problems.is_empty());
     if answers.iter().any(|row| row.word == RUNNING) {

@@ -18,7 +18,6 @@ use super::{Frame, commit, show};
 use crate::server::RequestContext;
 use crate::server::answer::Handled;
 use crate::server::form::{field, fields};
-use crate::server::gate::Caller;
 
 /// Clusters of a stage whose checks are shown without a click.
 const SHOWN_MAX: usize = 8;
@@ -39,7 +38,6 @@ struct CommitPage {
 /// Returns the page of a commit.
 pub(crate) async fn page(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
 ) -> Handled {
     let fields = fields(&query.unwrap_or_default());
@@ -63,7 +61,7 @@ pub(crate) async fn page(
     let plans = join_all(changes).await;
 
     // The page shows this commit's row of the pipeline table, with the buttons that the caller may use.
-    let offers = Offers::new(&context, &caller, &facts, &context.fleet.statuses());
+    let offers = Offers::new(&context, &facts, &context.fleet.statuses());
     let mut row = Pipeline::of(&offers, std::slice::from_ref(&commit), &known)
         .rows
         .remove(0);
@@ -71,7 +69,7 @@ pub(crate) async fn page(
         cell.progress.clusters.sort_by_key(|cluster| cluster.state);
     }
 
-    let mut frame = Frame::new(&context, &caller, "/fleet", format!("Commit {commit:.12}"));
+    let mut frame = Frame::new(&context, "/fleet", format!("Commit {commit:.12}"));
     if !plans.iter().all(FleetPlan::is_complete) {
         frame.poll();
     }

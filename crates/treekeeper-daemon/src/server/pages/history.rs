@@ -20,7 +20,6 @@ use super::timeline::{Row, Timeline, verdict};
 use super::{Frame, GOOD, may, show};
 use crate::server::RequestContext;
 use crate::server::answer::{Handled, bad_request};
-use crate::server::gate::Caller;
 
 /// Znodes of a backup that a page lists.
 const SAVED_SHOWN_MAX: usize = 200;
@@ -39,10 +38,7 @@ struct HistoryPage {
 }
 
 /// Returns the page of the deployments.
-pub(crate) async fn history(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
-) -> Handled {
+pub(crate) async fn history(Extension(context): Extension<Arc<RequestContext>>) -> Handled {
     let answer = read(&context, ClusterQuery::History).await?;
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
@@ -52,7 +48,7 @@ pub(crate) async fn history(
     let timeline = Timeline::of(report, commits, &status);
 
     let page = HistoryPage {
-        frame: Frame::new(&context, &caller, "/history", "History"),
+        frame: Frame::new(&context, "/history", "History"),
         converge_ms_max: timeline
             .rows
             .iter()
@@ -63,7 +59,7 @@ pub(crate) async fn history(
         is_converging: status.hosts_unknown().is_none()
             && status.has(treekeeper_status::Kind::HostsConverging),
         timeline,
-        may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
+        may_go_back: may(&context, ActionKind::Rollback.role()),
     };
     Ok(show(StatusCode::OK, &page))
 }
@@ -87,7 +83,6 @@ struct DeploymentPage {
 /// Returns the page with the changes of a deployment.
 pub(crate) async fn deployment(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
     Query(params): Query<ChangeParams>,
 ) -> Handled {
@@ -116,7 +111,7 @@ pub(crate) async fn deployment(
 
     // Plan the rollback, and hide its button if no override would get it accepted.
     // The button stays if the query fails or takes long, because its form plans again.
-    let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
+    let mut may_go_back = may(&context, ActionKind::Rollback.role());
     if may_go_back && known.is_deployment() && !row.is_deployed && !row.back.is_empty() {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
         may_go_back = planned.is_none_or(
@@ -125,12 +120,7 @@ pub(crate) async fn deployment(
     }
 
     let page = DeploymentPage {
-        frame: Frame::new(
-            &context,
-            &caller,
-            "/history",
-            format!("Deployment {}", known.label()),
-        ),
+        frame: Frame::new(&context, "/history", format!("Deployment {}", known.label())),
         row,
         changes: Changes::of(plan, params.on(&page)),
         reason: stored

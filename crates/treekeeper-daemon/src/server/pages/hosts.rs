@@ -20,7 +20,6 @@ use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
 use crate::server::RequestContext;
 use crate::server::answer::Handled;
 use crate::server::form::address;
-use crate::server::gate::Caller;
 
 /// The query parameters that filter the hosts.
 #[derive(Clone, Default, Deserialize)]
@@ -174,14 +173,13 @@ pub(super) fn rank(state: HostState) -> u8 {
 /// Returns the page of the hosts.
 pub(crate) async fn hosts(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(filter): Query<HostFilter>,
 ) -> Handled {
     let answer = read(&context, ClusterQuery::Hosts).await?;
     let Answer::Hosts(report) = &*answer else {
         unreachable!("hosts answer a question about them");
     };
-    let frame = Frame::new(&context, &caller, "/hosts", "Hosts");
+    let frame = Frame::new(&context, "/hosts", "Hosts");
     let page = page(frame, report, &filter, &context.handle.snapshot().last_seen);
     Ok(show(StatusCode::OK, &page))
 }

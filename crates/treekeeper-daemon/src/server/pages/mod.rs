@@ -48,7 +48,6 @@ use treekeeper_sync::operation::Timestamp;
 
 pub(crate) use self::sentences::Part;
 use super::form::address;
-use super::gate::Caller;
 use super::prefix::Prefix;
 use super::{RequestContext, assets};
 
@@ -127,7 +126,7 @@ const PARTS: [(&str, &str); 6] = [
 
 impl Frame {
     /// Returns the header and navigation of a page whose reads have ended; `part` is the path of its navigation entry.
-    fn new(context: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
+    fn new(context: &RequestContext, part: &'static str, title: impl Into<String>) -> Frame {
         let report = &context.handle.snapshot().report;
         let state = report.state();
         let is_stopped = report.has(Kind::Stopped);
@@ -144,7 +143,8 @@ impl Frame {
             } else {
                 String::new()
             },
-            caller: caller
+            caller: context
+                .caller
                 .holder
                 .as_ref()
                 .map(|holder| (holder.name.clone(), holder.role)),
@@ -157,7 +157,7 @@ impl Frame {
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
             // too, and its form explains how to sign in.
-            may_stop: caller.holder.as_ref().is_none_or(|holder| {
+            may_stop: context.caller.holder.as_ref().is_none_or(|holder| {
                 holder.role
                     >= if is_stopped && is_of_one {
                         ActionKind::Resume.role()
@@ -174,8 +174,8 @@ impl Frame {
             address: context.target.clone(),
             is_stale: is_of_one && report.has(Kind::Unreachable),
             git_failure: report.fetch_failure(),
-            reload_failures: reload_failures(context, caller),
-            generation: caller.generation,
+            reload_failures: reload_failures(context),
+            generation: context.caller.generation,
         }
     }
 
@@ -337,8 +337,8 @@ pub(crate) fn time(at: impl AsRef<str>) -> String {
 }
 
 /// Returns the failed reloads to an admin of all stages. They can mean that a revoked token still works.
-fn reload_failures(context: &RequestContext, caller: &Caller) -> Vec<String> {
-    if !may(context, caller, Role::Admin) || !context.fleet.hidden().is_empty() {
+fn reload_failures(context: &RequestContext) -> Vec<String> {
+    if !may(context, Role::Admin) || !context.fleet.hidden().is_empty() {
         return Vec::new();
     }
     let failures = context.server_config.borrow().reload_failures.clone();
@@ -346,8 +346,8 @@ fn reload_failures(context: &RequestContext, caller: &Caller) -> Vec<String> {
 }
 
 /// Returns whether the caller has a role.
-fn may(context: &RequestContext, caller: &Caller, role: Role) -> bool {
-    context.authorize(caller.holder.as_ref(), role).is_ok()
+fn may(context: &RequestContext, role: Role) -> bool {
+    context.require(role).is_ok()
 }
 
 /// Renders a page as a response.

@@ -14,7 +14,6 @@ use super::form::{Form, Place};
 use super::steps::Button;
 use crate::server::RequestContext;
 use crate::server::form::{address, fields};
-use crate::server::gate::Caller;
 
 /// A link to the form of an action.
 pub(super) struct Offer {
@@ -30,7 +29,7 @@ pub(super) struct Offer {
 /// The actions that are available to one caller at one moment.
 pub(super) struct Offers<'a> {
     pub(super) context: &'a RequestContext,
-    pub(super) caller: &'a Caller,
+
     pub(super) facts: &'a Facts,
     /// By stage; a fleet without stages has one entry.
     actions: Vec<StageActions<'a>>,
@@ -40,7 +39,7 @@ impl<'a> Offers<'a> {
     /// Collects the actions of the stages that the caller sees; `statuses` are by cluster.
     pub(super) fn new(
         context: &'a RequestContext,
-        caller: &'a Caller,
+
         facts: &'a Facts,
         statuses: &BTreeMap<String, ClusterStatus>,
     ) -> Offers<'a> {
@@ -53,7 +52,6 @@ impl<'a> Offers<'a> {
         }
         Offers {
             context,
-            caller,
             facts,
             actions,
         }
@@ -210,7 +208,7 @@ impl<'a> Offers<'a> {
 
     /// Returns whether the caller has a role in a stage, or in all of them.
     pub(super) fn may(&self, role: Role, stage: Option<usize>) -> bool {
-        self.context.permits(self.caller, self.facts, stage, role).is_ok()
+        self.context.permits(self.facts, stage, role).is_ok()
     }
 
     fn works(&self, action: CommitAction, kind: ActionKind, stage: Option<usize>, commit: &Revision) -> bool {
@@ -222,7 +220,7 @@ impl<'a> Offers<'a> {
             reason: None,
         };
         self.context
-            .permits_on_commit(self.caller, self.facts, &request, kind.role())
+            .permits_on_commit(self.facts, &request, kind.role())
             .is_ok()
             && self.facts.ruling(&request, Timestamp::now()).is_ok()
     }

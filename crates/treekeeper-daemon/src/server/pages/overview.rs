@@ -29,7 +29,6 @@ use super::steps::StepView;
 use super::timeline::Timeline;
 use super::{BAD, Frame, may, show};
 use crate::server::RequestContext;
-use crate::server::gate::Caller;
 use crate::supervisor::Snapshot;
 
 /// The maximum number of hosts on the page; hosts that need attention come first.
@@ -102,13 +101,12 @@ impl HostView {
 /// Returns the overview.
 pub(crate) async fn overview(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(submitted): Query<Submitted>,
 ) -> Response {
     let answers = submitted.rows(&context).await;
     let snapshot = context.handle.snapshot();
     let report = &snapshot.report;
-    let may = |role| may(&context, &caller, role);
+    let may = |role| may(&context, role);
     let mut ids = report.commits();
     let suspects = report
         .failed_change()
@@ -122,7 +120,7 @@ pub(crate) async fn overview(
         Timeline::recent(&context, report)
     );
 
-    let mut frame = Frame::new(&context, &caller, "/", "Overview").naming(&known);
+    let mut frame = Frame::new(&context, "/", "Overview").naming(&known);
     // The facts have this warning.
     frame.git_failure = None;
     if answers.iter().any(|row| row.word == RUNNING) || !timeline.faults.is_empty() {

@@ -23,7 +23,6 @@ use super::steps::{Button, StepView};
 use super::{Frame, may, show};
 use crate::server::RequestContext;
 use crate::server::answer::Handled;
-use crate::server::gate::Caller;
 
 /// The page at `/plan` and `/drift`.
 #[derive(Template)]
@@ -140,29 +139,22 @@ impl Reason {
 /// Returns the page of the plan.
 pub(crate) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(params): Query<ChangeParams>,
 ) -> Handled {
     let query = ClusterQuery::plan(None);
-    page(&context, &caller, query, &params).await
+    page(&context, query, &params).await
 }
 
 /// Returns the drift page.
 pub(crate) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(params): Query<ChangeParams>,
 ) -> Handled {
-    page(&context, &caller, ClusterQuery::Drift(None), &params).await
+    page(&context, ClusterQuery::Drift(None), &params).await
 }
 
 /// Answers a plan or drift query, and renders its page.
-async fn page(
-    context: &RequestContext,
-    caller: &Caller,
-    query: ClusterQuery,
-    params: &ChangeParams,
-) -> Handled {
+async fn page(context: &RequestContext, query: ClusterQuery, params: &ChangeParams) -> Handled {
     let is_drift = matches!(query, ClusterQuery::Drift(_));
     let answer = read(context, query).await?;
     let Answer::Plan(plan, places) = &*answer else {
@@ -191,7 +183,7 @@ async fn page(
         plan.attempt().accepted().as_ref().map(Button::of_sync)
     };
 
-    let mut frame = Frame::new(context, caller, "/plan", title);
+    let mut frame = Frame::new(context, "/plan", title);
     if plan.failure().is_some() {
         // The cause, such as a lost session, can end without news.
         frame.mark_unread();
@@ -200,7 +192,7 @@ async fn page(
     // A page that shows only some of the changes links back to the whole plan.
     let is_part = !part.root.is_empty() || part.from > 0;
     let (button, needs) = match button {
-        Some(button) if !may(context, caller, button.role) => (None, Some(button.role.into_str())),
+        Some(button) if !may(context, button.role) => (None, Some(button.role.into_str())),
         button => (button, None),
     };
     let page = PlanPage {
@@ -210,7 +202,7 @@ async fn page(
             .steps()
             .iter()
             .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_sync::action::Action::Unpin)))
-            .map(|step| StepView::new(step, |role| may(context, caller, role)))
+            .map(|step| StepView::new(step, |role| may(context, role)))
             .collect(),
         count: counted(plan.count(), "znode"),
         commit,

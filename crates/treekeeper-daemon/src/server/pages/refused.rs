@@ -14,7 +14,6 @@ use super::{Frame, Renewal, show};
 use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
 use crate::server::form::{UnsentForm, address};
-use crate::server::gate::Caller;
 use crate::server::prefix::Prefix;
 
 /// The page of a refusal.
@@ -68,12 +67,11 @@ pub(crate) async fn for_people(
 
     let status = response.status();
     let is_passing = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-    let caller = response.extensions().get::<Caller>();
-    let mut frame = match caller {
-        Some(caller) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
-            Frame::new(context, caller, "/plan", "Never synced")
+    let mut frame = match admitted {
+        Some(_) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
+            Frame::new(context, "/plan", "Never synced")
         }
-        Some(caller) => Frame::new(context, caller, "", title(status)),
+        Some(_) => Frame::new(context, "", title(status)),
         // A caller who was refused at the gate may have no read access.
         None => Frame::bare(&front, title(status)),
     };
@@ -84,13 +82,13 @@ pub(crate) async fn for_people(
     }
     if is_read && is_passing {
         frame.poll();
-    } else if caller.is_some() && (!is_read || status == StatusCode::UNAUTHORIZED) {
+    } else if admitted.is_some() && (!is_read || status == StatusCode::UNAUTHORIZED) {
         // Asking again would give another page, or look like the end of the session.
         frame.renewal = Renewal::Kept {
             source: "/".to_owned(),
             shown: String::new(),
         };
-    } else if caller.is_none() {
+    } else if admitted.is_none() {
         frame.renewal = Renewal::Never;
     }
 

@@ -10,7 +10,6 @@ use super::{Frame, show};
 use crate::server::RequestContext;
 use crate::server::answer::Handled;
 use crate::server::form::address;
-use crate::server::gate::Caller;
 
 #[derive(Template)]
 #[template(path = "search.html")]
@@ -20,12 +19,12 @@ struct SearchPage<'a> {
 }
 
 /// Returns the managed znodes that contain a text.
-pub(super) async fn page(context: &RequestContext, caller: &Caller, text: &str) -> Handled {
+pub(super) async fn page(context: &RequestContext, text: &str) -> Handled {
     let answer = read(context, Query::Search(text.to_owned())).await?;
     let Answer::Search(report) = &*answer else {
         unreachable!("hits answer a search");
     };
-    let frame = Frame::new(context, caller, "/tree", "Search");
+    let frame = Frame::new(context, "/tree", "Search");
     Ok(show(StatusCode::OK, &SearchPage { frame, report }))
 }
 

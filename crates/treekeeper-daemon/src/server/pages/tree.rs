@@ -26,7 +26,6 @@ use super::{Frame, search, show};
 use crate::server::RequestContext;
 use crate::server::answer::Handled;
 use crate::server::form::address;
-use crate::server::gate::Caller;
 
 /// The tabs of a znode's page, with their labels.
 const TABS: [(&str, &str); 4] = [
@@ -111,11 +110,10 @@ struct Pair {
 /// Returns the page of a znode, or the search results.
 pub(crate) async fn tree(
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     Query(params): Query<TreeParams>,
 ) -> Handled {
     if !params.text.trim().is_empty() {
-        return search::page(&context, &caller, params.text.trim()).await;
+        return search::page(&context, params.text.trim()).await;
     }
 
     let path = live_path(if params.path.is_empty() { "/" } else { &params.path })?;
@@ -144,7 +142,7 @@ pub(crate) async fn tree(
         values = read_optional(&context, ClusterQuery::Values(paths.collect())).await;
     }
 
-    let mut frame = Frame::new(&context, &caller, "/tree", printable(path.as_str()));
+    let mut frame = Frame::new(&context, "/tree", printable(path.as_str()));
     // No watch reports a change of an ACL, or one outside the managed tree.
     if !znode.is_managed || tab == "acl" {
         frame.poll();

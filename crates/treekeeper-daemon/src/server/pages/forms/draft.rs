@@ -13,7 +13,6 @@ use treekeeper_sync::action::{Action, ActionRequest, Role};
 
 use crate::server::RequestContext;
 use crate::server::form::{INPUTS, address, field, fields};
-use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
 use crate::supervisor::Cluster;
 use crate::supervisor::preview::{Preview, Proposal};
@@ -34,7 +33,7 @@ pub(super) enum Scope {
 /// A form with the input of its link or of its submission.
 pub(super) struct Draft {
     pub(super) context: Arc<RequestContext>,
-    pub(super) caller: Caller,
+
     pub(super) form: Form,
     pub(super) place: Place,
     pub(super) scope: Scope,
@@ -51,7 +50,7 @@ impl Draft {
     /// A stage or a commit that does not exist, or a stage that the caller may not see.
     pub(super) async fn new(
         context: Arc<RequestContext>,
-        caller: Caller,
+
         form: Form,
         place: Place,
         encoded: &str,
@@ -59,7 +58,6 @@ impl Draft {
         let mut draft = Draft {
             facts: context.fleet.facts(),
             context,
-            caller,
             form,
             place,
             scope: Scope::Cluster,
@@ -116,11 +114,7 @@ impl Draft {
         }
         let stages = [None].into_iter().chain(self.facts.shown_stages().map(Some));
         stages
-            .filter(|stage| {
-                self.context
-                    .permits(&self.caller, &self.facts, *stage, Role::Operator)
-                    .is_ok()
-            })
+            .filter(|stage| self.context.permits(&self.facts, *stage, Role::Operator).is_ok())
             .map(|stage| stage.map_or(Scope::All, Scope::Stage))
             .collect()
     }
@@ -190,7 +184,11 @@ impl Draft {
     }
 
     fn author(&self) -> &str {
-        self.caller.holder.as_ref().map_or("", |holder| &holder.name)
+        self.context
+            .caller
+            .holder
+            .as_ref()
+            .map_or("", |holder| &holder.name)
     }
 
     pub(super) fn stage(&self) -> Option<usize> {
@@ -308,7 +306,7 @@ impl Draft {
         if paused.contains(&true) {
             let may_have_stop = paused.contains(&false);
             request.action.limit_to_pause(if may_have_stop {
-                self.caller.role()
+                self.context.caller.role()
             } else {
                 Role::Operator
             });
@@ -344,10 +342,8 @@ impl Draft {
             _ => self.stage(),
         };
         match &self.on_commit {
-            Some(request) => self
-                .context
-                .permits_on_commit(&self.caller, &self.facts, request, role),
-            None => self.context.permits(&self.caller, &self.facts, stage, role),
+            Some(request) => self.context.permits_on_commit(&self.facts, request, role),
+            None => self.context.permits(&self.facts, stage, role),
         }
     }
 

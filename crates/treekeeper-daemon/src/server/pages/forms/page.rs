@@ -18,7 +18,6 @@ use treekeeper_sync::remedies::SyncCommand;
 
 use super::draft::{ALL, Draft, Scope};
 use crate::server::form::{INPUTS, address};
-use crate::server::gate::Caller;
 use crate::server::pages::changes::ChangeRange;
 use crate::server::pages::commit::{self, Commit};
 use crate::server::pages::form::{Form, Place};
@@ -82,10 +81,9 @@ struct Group {
 pub(crate) async fn show_form(
     Extension((form, place)): Extension<(Form, Place)>,
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
 ) -> Response {
-    let draft = match Draft::new(context, caller, form, place, &query.unwrap_or_default()).await {
+    let draft = match Draft::new(context, form, place, &query.unwrap_or_default()).await {
         Ok(draft) => draft,
         Err(problem) => return answer::problem(&problem),
     };
@@ -101,12 +99,7 @@ pub(crate) async fn show_form(
 
 /// Returns the page with the user's input; `error` is the reason why it is shown again.
 pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&Problem>) -> Response {
-    let Draft {
-        context,
-        caller,
-        form,
-        ..
-    } = draft;
+    let Draft { context, form, .. } = draft;
     let request = draft.request().ok();
     let bound = Vec::from_iter(previews.iter().filter_map(|it| it.bound(request.as_ref()?).ok()));
     let action = bound.iter().chain(&request).map(|it| &it.action).next();
@@ -134,7 +127,7 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
 
     let shows_named = matches!(form, Form::Reject | Form::Retry | Form::Resume);
     let commands = Vec::from_iter(previews.iter().filter_map(|it| it.command.as_ref()));
-    let offers = Offers::new(context, caller, &draft.facts, &context.fleet.statuses());
+    let offers = Offers::new(context, &draft.facts, &context.fleet.statuses());
     let is_possible = !bound.is_empty() || !action.is_some_and(Action::takes_lock);
     let has_target = !previews.is_empty() && is_possible && !is_refused;
     let asks_for_target = *form == Form::Rollback && permitted.is_ok() && !has_target;
@@ -204,7 +197,7 @@ fn check_stop(draft: &Draft, previews: &[Preview]) -> Result<(), Problem> {
 /// Returns the frame of a form, whose content is never replaced.
 fn frame(draft: &Draft, previews: &[Preview], title: &str) -> Frame {
     let part = if draft.place == Place::Fleet { "/fleet" } else { "" };
-    let mut frame = Frame::new(&draft.context, &draft.caller, part, title);
+    let mut frame = Frame::new(&draft.context, part, title);
     let bindings = String::from_iter(previews.iter().map(|preview| preview.binding().1));
     frame.renewal = Renewal::Kept {
         source: draft.filled_address(),

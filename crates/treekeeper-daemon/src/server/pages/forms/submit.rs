@@ -22,7 +22,6 @@ use super::draft::{Draft, Scope};
 use super::outcome;
 use super::page::{busy, render};
 use crate::server::form::address;
-use crate::server::gate::Caller;
 use crate::server::pages::form::{Form, Place};
 use crate::server::{RequestContext, answer};
 use crate::supervisor::preview::{Preview, consequences};
@@ -52,12 +51,11 @@ impl Submissions {
 pub(crate) async fn submit(
     Extension((form, place)): Extension<(Form, Place)>,
     Extension(context): Extension<Arc<RequestContext>>,
-    Extension(caller): Extension<Caller>,
     body: String,
 ) -> Response {
     // A browser abandons its request on a second click, which must not interrupt the first submission.
     let submitted = tokio::spawn(async move {
-        match Draft::new(context, caller, form, place, &body).await {
+        match Draft::new(context, form, place, &body).await {
             Ok(draft) => submit_once(&draft).await,
             Err(problem) => answer::problem(&problem),
         }

@@ -1,7 +1,5 @@
 //! Accepts operators' actions from the API, and responds with the action and its id.
 
-use std::sync::Arc;
-
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::StatusCode;
@@ -14,15 +12,11 @@ use treekeeper_sync::action::{ActionKind, ActionRequest};
 
 use super::answer::Handled;
 use super::gate::{Caller, forbidden};
-use super::{RequestContext, answer};
+use super::{Context, answer};
 use crate::supervisor::Submitted;
 
 /// Handles an action that is posted to the API.
-pub(super) async fn post(
-    Extension(kind): Extension<ActionKind>,
-    Extension(context): Extension<Arc<RequestContext>>,
-    body: Bytes,
-) -> Handled {
+pub(super) async fn post(Extension(kind): Extension<ActionKind>, context: Context, body: Bytes) -> Handled {
     let mut request = request(&context.caller, kind, self::body(&body)?)?;
     if context.handle.are_hosts_paused() {
         request.action.limit_to_pause(context.caller.role());

@@ -4,7 +4,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, RawQuery};
 use axum::http::StatusCode;
@@ -27,7 +26,7 @@ use treekeeper_sync::action::{PathText, Role};
 use super::answer::{Handled, bad_request};
 use super::form::fields;
 use super::gate::{forbidden, withheld};
-use super::{RequestContext, answer};
+use super::{Context, RequestContext, answer};
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -35,7 +34,7 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 
 /// Returns the published state of the cluster.
-pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+pub(super) async fn status(context: Context) -> Response {
     answer::json(
         StatusCode::OK,
         &status_reply(&context.handle.snapshot().report, &Invocation::default()),
@@ -43,18 +42,12 @@ pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -
 }
 
 /// Returns the present and the missing hosts.
-pub(super) async fn hosts(
-    Extension(context): Extension<Arc<RequestContext>>,
-    form: ParsedTextOption,
-) -> Handled {
+pub(super) async fn hosts(context: Context, form: ParsedTextOption) -> Handled {
     respond_in(&context, ClusterQuery::Hosts, form).await
 }
 
 /// Returns the holder and the waiters of the lock.
-pub(super) async fn lock(
-    Extension(context): Extension<Arc<RequestContext>>,
-    form: ParsedTextOption,
-) -> Handled {
+pub(super) async fn lock(context: Context, form: ParsedTextOption) -> Handled {
     respond_in(&context, ClusterQuery::Lock, form).await
 }
 
@@ -70,10 +63,7 @@ pub(super) struct Command {
 }
 
 /// Returns the output of a read-only command. A failure of the command is part of the output, not an HTTP error.
-pub(super) async fn output(
-    Extension(context): Extension<Arc<RequestContext>>,
-    command: ParsedQuery<Command>,
-) -> Response {
+pub(super) async fn output(context: Context, command: ParsedQuery<Command>) -> Response {
     let parsed = command.ok().and_then(|command| {
         let query: ClusterQuery = serde_json::from_str(&command.query).ok()?;
         let view: View = serde_json::from_str(&command.view).ok()?;
@@ -134,22 +124,19 @@ pub(super) async fn output(
 }
 
 /// Returns the audit log.
-pub(super) async fn audit(Extension(context): Extension<Arc<RequestContext>>) -> Handled {
+pub(super) async fn audit(context: Context) -> Handled {
     respond(&context, ClusterQuery::Audit, false).await
 }
 
 /// Returns an action, with its outcome once it has one.
-pub(super) async fn action(
-    Extension(context): Extension<Arc<RequestContext>>,
-    id: Result<Path<String>, PathRejection>,
-) -> Handled {
+pub(super) async fn action(context: Context, id: Result<Path<String>, PathRejection>) -> Handled {
     let Path(id) = id.map_err(|_| bad_request("expected an action id"))?;
     let entry = context.cluster.action(&id).await?;
     Ok(answer::json(StatusCode::OK, &Reply::ok(entry.report())))
 }
 
 /// Returns the daemon's recent activity.
-pub(super) async fn activity(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+pub(super) async fn activity(context: Context) -> Response {
     answer::json(StatusCode::OK, &Reply::ok(context.handle.activity()))
 }
 
@@ -183,7 +170,7 @@ type ParsedTextOption = Result<Query<Form>, QueryRejection>;
 
 /// Returns the plan of a sync, a rollback or a restore.
 pub(super) async fn plan(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     RawQuery(query): RawQuery,
     planned: ParsedQuery<PlanParams>,
 ) -> Handled {
@@ -212,24 +199,18 @@ pub(super) async fn plan(
 }
 
 /// Returns the drift from the deployed commit.
-pub(super) async fn drift(
-    Extension(context): Extension<Arc<RequestContext>>,
-    form: ParsedTextOption,
-) -> Handled {
+pub(super) async fn drift(context: Context, form: ParsedTextOption) -> Handled {
     respond_in(&context, ClusterQuery::Drift(None), form).await
 }
 
 /// Returns the last deployments.
-pub(super) async fn history(
-    Extension(context): Extension<Arc<RequestContext>>,
-    form: ParsedTextOption,
-) -> Handled {
+pub(super) async fn history(context: Context, form: ParsedTextOption) -> Handled {
     respond_in(&context, ClusterQuery::History, form).await
 }
 
 /// Returns the changes of a deployment.
 pub(super) async fn deployment(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     number: Result<Path<u64>, PathRejection>,
     form: ParsedTextOption,
 ) -> Handled {
@@ -273,30 +254,21 @@ pub(super) struct BlameParams {
 type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 
 /// Returns a page of the children of a znode.
-pub(super) async fn level(
-    Extension(context): Extension<Arc<RequestContext>>,
-    page: ParsedQuery<Page>,
-) -> Handled {
+pub(super) async fn level(context: Context, page: ParsedQuery<Page>) -> Handled {
     let Query(page) = page.map_err(no_path)?;
     let path = live_path(&page.place.path)?;
     respond(&context, ClusterQuery::Level(path, page.after), false).await
 }
 
 /// Returns a znode.
-pub(super) async fn znode(
-    Extension(context): Extension<Arc<RequestContext>>,
-    place: ParsedQuery<ZnodeParams>,
-) -> Handled {
+pub(super) async fn znode(context: Context, place: ParsedQuery<ZnodeParams>) -> Handled {
     let Query(place) = place.map_err(no_path)?;
     let path = live_path(&place.path)?;
     respond(&context, ClusterQuery::Znode(path), false).await
 }
 
 /// Returns the file, line and commit that define a znode.
-pub(super) async fn blame(
-    Extension(context): Extension<Arc<RequestContext>>,
-    blamed: ParsedQuery<BlameParams>,
-) -> Handled {
+pub(super) async fn blame(context: Context, blamed: ParsedQuery<BlameParams>) -> Handled {
     let Query(blamed) = blamed.map_err(no_path)?;
     let query = ClusterQuery::Blame {
         path: live_path(&blamed.place.path)?,
@@ -319,10 +291,7 @@ pub(super) struct SearchParams {
 }
 
 /// Returns the managed znodes that contain a text.
-pub(super) async fn search(
-    Extension(context): Extension<Arc<RequestContext>>,
-    wanted: Result<Query<SearchParams>, QueryRejection>,
-) -> Handled {
+pub(super) async fn search(context: Context, wanted: Result<Query<SearchParams>, QueryRejection>) -> Handled {
     match wanted {
         Ok(Query(wanted)) if !wanted.text.is_empty() => {
             respond(&context, ClusterQuery::Search(wanted.text), false).await

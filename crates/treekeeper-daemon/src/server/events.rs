@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Extension;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
@@ -12,7 +11,7 @@ use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use treekeeper_controller::signal::Receiver;
 
-use super::{RequestContext, ServerConfig, answer};
+use super::{Context, ServerConfig, answer};
 use crate::supervisor::{Changes, Topic};
 
 /// The maximum number of concurrent streams; the remaining connections are reserved for queries and actions.
@@ -33,10 +32,7 @@ struct Listener {
 }
 
 /// Returns the event stream; an interrupted stream resumes after `Last-Event-ID`.
-pub(super) async fn events(
-    Extension(context): Extension<Arc<RequestContext>>,
-    headers: HeaderMap,
-) -> Response {
+pub(super) async fn events(context: Context, headers: HeaderMap) -> Response {
     let Ok(place) = Arc::clone(&context.streams).try_acquire_owned() else {
         return answer::refusal(StatusCode::SERVICE_UNAVAILABLE, "too many event streams", None);
     };

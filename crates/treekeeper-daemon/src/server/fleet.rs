@@ -1,7 +1,5 @@
 //! The fleet API: the state and plans of all clusters, the progress of a commit, and the actions on commits and stages.
 
-use std::sync::Arc;
-
 use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::Query;
@@ -30,7 +28,7 @@ use treekeeper_sync::action::{ActionKind, ActionRequest, Role};
 use treekeeper_sync::operation::Timestamp;
 
 use super::answer::Handled;
-use super::{RequestContext, actions, answer};
+use super::{Context, RequestContext, actions, answer};
 use crate::supervisor::{Cluster, Submitted};
 
 /// The hint for a caller who lacks a role in one of the stages of a request.
@@ -59,17 +57,14 @@ pub(crate) struct CommitParams {
 }
 
 /// Returns the view of the stages that the caller may see.
-pub(super) async fn view(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+pub(super) async fn view(context: Context) -> Response {
     let mut report = context.fleet.report();
     report.subjects = context.reader().subjects(report.commits()).await;
     answer::json(StatusCode::OK, &Reply::ok(report))
 }
 
 /// Returns the plans of a commit, with identical ones folded.
-pub(super) async fn plan(
-    Extension(context): Extension<Arc<RequestContext>>,
-    planned: Result<Query<PlanParams>, QueryRejection>,
-) -> Handled {
+pub(super) async fn plan(context: Context, planned: Result<Query<PlanParams>, QueryRejection>) -> Handled {
     let Query(planned) =
         planned.map_err(|_| Problem::usage("`stage` and `commit` may each be specified only once"))?;
     let (_, plan) = context.fleet_plan(&planned).await?;
@@ -78,7 +73,7 @@ pub(super) async fn plan(
 
 /// Returns the progress of a commit in the stages that the caller may see.
 pub(super) async fn progress(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Handled {
     let Query(followed) =
@@ -89,11 +84,7 @@ pub(super) async fn progress(
 }
 
 /// Handles an action on a stage or on all clusters.
-pub(super) async fn post(
-    Extension(kind): Extension<ActionKind>,
-    Extension(context): Extension<Arc<RequestContext>>,
-    body: Bytes,
-) -> Handled {
+pub(super) async fn post(Extension(kind): Extension<ActionKind>, context: Context, body: Bytes) -> Handled {
     let report = context.act(kind, actions::body(&body)?).await?;
     let status = match report.exit() {
         Exit::Done => StatusCode::ACCEPTED,

@@ -6,7 +6,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::Extension;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
@@ -26,7 +25,7 @@ use super::hook::{self, Refusal};
 use super::limits::Limiter;
 use super::oidc::Rejection;
 use super::sessions::{self, Login};
-use super::{RequestContext, answer, browser};
+use super::{Context, RequestContext, answer, browser};
 use crate::supervisor::Disclosure;
 
 /// The header with which an open page marks the requests that it makes by itself.
@@ -173,7 +172,7 @@ impl Caller {
 /// Checks a request against the route's access policy and the limits, and then runs the route.
 pub(super) async fn admit(
     State((policy, scope, content)): State<(AccessPolicy, RouteScope, RouteContent)>,
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     request: Request,
     next: Next,
 ) -> Response {

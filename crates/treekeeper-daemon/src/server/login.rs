@@ -1,7 +1,5 @@
 //! Signing in and out with a token: a browser exchanges its token for a session cookie.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::Extension;
 use axum::extract::RawQuery;
@@ -13,7 +11,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::gate::Peer;
 use super::pages::{Frame, show};
 use super::sessions::{self, SESSION_MAX};
-use super::{RequestContext, browser, form};
+use super::{Context, RequestContext, browser, form};
 
 /// The page at `/login`.
 #[derive(Template)]
@@ -31,10 +29,7 @@ struct Login {
 }
 
 /// Returns the page that asks for a token.
-pub(super) async fn show_form(
-    Extension(context): Extension<Arc<RequestContext>>,
-    RawQuery(query): RawQuery,
-) -> Response {
+pub(super) async fn show_form(context: Context, RawQuery(query): RawQuery) -> Response {
     page(
         &context,
         StatusCode::OK,
@@ -45,7 +40,7 @@ pub(super) async fn show_form(
 
 /// Begins a session if the form contains a valid token.
 pub(super) async fn begin(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     Extension(Peer(peer)): Extension<Peer>,
     headers: HeaderMap,
     body: String,
@@ -72,7 +67,7 @@ pub(super) async fn begin(
 }
 
 /// Ends the session of a browser.
-pub(super) async fn end(Extension(context): Extension<Arc<RequestContext>>, headers: HeaderMap) -> Response {
+pub(super) async fn end(context: Context, headers: HeaderMap) -> Response {
     // Every replica reads every cluster, so one that is reachable is enough.
     let mut handles = context.fleet.clusters.iter().map(|cluster| &cluster.handle);
     let handle = handles

@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use axum::Router;
+use axum::{Extension, Router};
 use gate::{Caller, Peer};
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
@@ -141,6 +141,9 @@ struct RequestContext {
     /// Whether the response has an answer that is older than the last news.
     is_outdated: AtomicBool,
 }
+
+/// The extractor that gives a handler the context of its request.
+type Context = Extension<Arc<RequestContext>>;
 
 impl Deref for RequestContext {
     type Target = Server;

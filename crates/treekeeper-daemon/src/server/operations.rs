@@ -1,6 +1,6 @@
 //! The operations of the API. Each is one entry, which both routes its requests and describes it in OpenAPI.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use axum::Extension;
 use axum::handler::Handler;
@@ -28,7 +28,7 @@ use treekeeper_report::status::StatusReport;
 use treekeeper_report::znode::{LevelReport, SearchReport, ZnodeReport};
 use treekeeper_sync::action::{ActionKind, Role};
 
-use super::RequestContext;
+use super::Context;
 use super::api::{self, Form};
 use super::openapi::{Operation, document, inlined};
 use super::{actions, answer, events, fleet};
@@ -182,7 +182,7 @@ fn fleet_action(kind: ActionKind) -> Entry {
     (operation, post(fleet::post).layer(Extension(kind)))
 }
 
-async fn openapi(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+async fn openapi(context: Context) -> Response {
     let mut document = DOCUMENT.clone();
     if !context.prefix.base.is_empty() {
         document["servers"][0]["url"] = context.prefix.base.clone().into();

@@ -14,7 +14,7 @@ use super::gate::{AccessPolicy, RouteContent, RouteScope, admit};
 use super::metrics::{self, MetricSources};
 use super::pages::forms;
 use super::pages::refused::for_people;
-use super::{RequestContext, Server, answer, assets, hook, login, operations, pages, prefix, sign_on};
+use super::{Context, Server, answer, assets, hook, login, operations, pages, prefix, sign_on};
 
 /// The Content Security Policy: a page may load resources only from this server.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
@@ -135,7 +135,7 @@ async fn nothing(uri: Uri) -> Response {
     answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }
 
-async fn live(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+async fn live(context: Context) -> Response {
     if context.clusters().iter().all(|cluster| cluster.handle.is_alive()) {
         "ok\n".into_response()
     } else {
@@ -144,7 +144,7 @@ async fn live(Extension(context): Extension<Arc<RequestContext>>) -> Response {
 }
 
 /// The readiness check. An unreachable git is reported, but does not fail the check, because the last good tree stays.
-async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(query): RawQuery) -> Response {
+async fn ready(context: Context, RawQuery(query): RawQuery) -> Response {
     // One readable cluster is enough: the dashboard is needed most when others are down.
     let snapshots = context.clusters().iter().map(|cluster| cluster.handle.snapshot());
     let snapshot = snapshots
@@ -180,7 +180,7 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
 }
 
 /// Returns the metrics of the clusters and stages that the caller may read.
-async fn measured(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+async fn measured(context: Context) -> Response {
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
     // With `[clusters]`, shared sources fetch from git; otherwise the only cluster fetches by itself.
     let is_fleet = !context.fleet.sources.is_empty();

@@ -18,7 +18,7 @@ use super::gate::{Peer, status_of};
 use super::oidc::{Oidc, Pending, Rejection, shown};
 use super::pages::{Frame, show};
 use super::sessions::{self, SESSION_MAX};
-use super::{RequestContext, browser, form, login};
+use super::{Context, RequestContext, browser, form, login};
 
 /// How long a user may take at the provider.
 const PENDING_MAX: Duration = Duration::from_secs(10 * 60);
@@ -37,11 +37,7 @@ struct SignedOn {
 }
 
 /// Sends the browser to the provider.
-pub(super) async fn begin(
-    Extension(context): Extension<Arc<RequestContext>>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Response {
+pub(super) async fn begin(context: Context, uri: Uri, headers: HeaderMap) -> Response {
     let Some(oidc) = context.oidc() else {
         return Redirect::to("/login").into_response();
     };
@@ -80,7 +76,7 @@ pub(super) async fn begin(
 
 /// Finishes a sign-in that this browser has begun.
 pub(super) async fn callback(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     Extension(Peer(peer)): Extension<Peer>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,

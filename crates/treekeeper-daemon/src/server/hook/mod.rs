@@ -8,7 +8,6 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
-use axum::Extension;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -24,7 +23,7 @@ use treekeeper_process::progress::NOTE;
 use treekeeper_report::activity::ActivityKind;
 use treekeeper_sync::operation::Timestamp;
 
-use super::{RequestContext, answer};
+use super::{Context, RequestContext, answer};
 use crate::supervisor::Note;
 
 pub use payload::Followed;
@@ -254,11 +253,7 @@ impl RecentDeliveries {
 
 /// Triggers a fetch if the request is signed and may concern the followed branch. A signed request always gets 202,
 /// because forges disable webhooks that fail.
-pub(super) async fn receive(
-    Extension(context): Extension<Arc<RequestContext>>,
-    headers: HeaderMap,
-    body: Body,
-) -> Response {
+pub(super) async fn receive(context: Context, headers: HeaderMap, body: Body) -> Response {
     let mut verifier = context.hooks.verifier(&headers, Timestamp::now().as_second());
     // The whole body is verified, but only its beginning is kept, to find the repository and the branch.
     let kept = match read(body, &mut verifier).await {

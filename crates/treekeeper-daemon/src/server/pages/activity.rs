@@ -1,10 +1,8 @@
 //! The activity page: the audit log and this replica's recent events, newest first.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -17,8 +15,8 @@ use treekeeper_report::conclusion::ActionState;
 
 use super::reads::read;
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
-use crate::server::RequestContext;
 use crate::server::form::address;
+use crate::server::{Context, RequestContext};
 
 /// Activities on one page.
 const ROWS_MAX: usize = 100;
@@ -142,10 +140,7 @@ async fn audit(context: &RequestContext, from: usize) -> Audit {
 }
 
 /// Returns the page of the activities.
-pub(crate) async fn activity(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(params): Query<ActivityParams>,
-) -> Response {
+pub(crate) async fn activity(context: Context, Query(params): Query<ActivityParams>) -> Response {
     let audit = audit(&context, params.from).await;
     let mut activities = context.handle.activity().activities;
 

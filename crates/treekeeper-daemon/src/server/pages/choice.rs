@@ -1,16 +1,13 @@
 //! The choice of a cluster, in place of a page about one cluster if the address names none.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
 
 use super::{Frame, show};
-use crate::server::RequestContext;
+use crate::server::{Context, RequestContext};
 
 #[derive(Template)]
 #[template(path = "choice.html")]
@@ -20,11 +17,7 @@ struct ChoicePage<'a> {
 }
 
 /// Runs the route of a cluster's page, or lists that page of each cluster.
-pub(crate) async fn unless_chosen(
-    Extension(context): Extension<Arc<RequestContext>>,
-    request: Request,
-    next: Next,
-) -> Response {
+pub(crate) async fn unless_chosen(context: Context, request: Request, next: Next) -> Response {
     if context.is_chosen {
         return next.run(request).await;
     }

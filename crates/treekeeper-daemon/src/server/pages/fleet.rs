@@ -1,9 +1,6 @@
 //! The pipeline page: whether a person is needed, the stages with their clusters, and the recent commits.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -15,7 +12,7 @@ use super::forms::outcome::{RUNNING, Submitted};
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
 use super::{BAD, Frame, GOOD, Part, WAIT, commit, overview, show};
-use crate::server::RequestContext;
+use crate::server::{Context, RequestContext};
 
 /// The number of newest commits in the table, and the limit on all rows, including older commits that clusters still
 /// have.
@@ -46,7 +43,7 @@ struct FleetPage {
 }
 
 /// Returns the front page: the overview of one cluster, or the pipeline if there are several.
-pub(crate) async fn front(context: Extension<Arc<RequestContext>>, asked: Query<Submitted>) -> Response {
+pub(crate) async fn front(context: Context, asked: Query<Submitted>) -> Response {
     if context.is_chosen {
         overview::overview(context, asked).await
     } else {
@@ -55,10 +52,7 @@ pub(crate) async fn front(context: Extension<Arc<RequestContext>>, asked: Query<
 }
 
 /// Returns the pipeline page.
-pub(crate) async fn fleet(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(submitted): Query<Submitted>,
-) -> Response {
+pub(crate) async fn fleet(context: Context, Query(submitted): Query<Submitted>) -> Response {
     let answers = submitted.rows(&context).await;
 
     // The table has the newest commits, and older ones that clusters run or would roll back to.

@@ -1,9 +1,6 @@
 //! The page of one commit: its state, its change and its health checks in each stage.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use futures_util::future::join_all;
@@ -15,7 +12,7 @@ use treekeeper_report::progress::{ClusterProgress, CommitState};
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};
 use super::{Frame, commit, show};
-use crate::server::RequestContext;
+use crate::server::Context;
 use crate::server::answer::Handled;
 use crate::server::form::{field, fields};
 
@@ -36,10 +33,7 @@ struct CommitPage {
 }
 
 /// Returns the page of a commit.
-pub(crate) async fn page(
-    Extension(context): Extension<Arc<RequestContext>>,
-    RawQuery(query): RawQuery,
-) -> Handled {
+pub(crate) async fn page(context: Context, RawQuery(query): RawQuery) -> Handled {
     let fields = fields(&query.unwrap_or_default());
     let Some(revision) = field(&fields, "revision") else {
         return Err(Problem::usage("`revision` must be specified").into());

@@ -1,9 +1,6 @@
 //! The history pages: the list of deployments, and the changes of each.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
@@ -18,7 +15,7 @@ use super::changes::{ChangeParams, Changes};
 use super::reads::{read, read_optional};
 use super::timeline::{Row, Timeline, verdict};
 use super::{Frame, GOOD, may, show};
-use crate::server::RequestContext;
+use crate::server::Context;
 use crate::server::answer::{Handled, bad_request};
 
 /// Znodes of a backup that a page lists.
@@ -38,7 +35,7 @@ struct HistoryPage {
 }
 
 /// Returns the page of the deployments.
-pub(crate) async fn history(Extension(context): Extension<Arc<RequestContext>>) -> Handled {
+pub(crate) async fn history(context: Context) -> Handled {
     let answer = read(&context, ClusterQuery::History).await?;
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
@@ -82,7 +79,7 @@ struct DeploymentPage {
 
 /// Returns the page with the changes of a deployment.
 pub(crate) async fn deployment(
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     number: Result<Path<u64>, PathRejection>,
     Query(params): Query<ChangeParams>,
 ) -> Handled {

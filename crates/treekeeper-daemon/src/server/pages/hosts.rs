@@ -1,10 +1,8 @@
 //! The hosts page, which lists the hosts that need attention first.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use serde::Deserialize;
@@ -17,7 +15,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::reads::read;
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
-use crate::server::RequestContext;
+use crate::server::Context;
 use crate::server::answer::Handled;
 use crate::server::form::address;
 
@@ -171,10 +169,7 @@ pub(super) fn rank(state: HostState) -> u8 {
 }
 
 /// Returns the page of the hosts.
-pub(crate) async fn hosts(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(filter): Query<HostFilter>,
-) -> Handled {
+pub(crate) async fn hosts(context: Context, Query(filter): Query<HostFilter>) -> Handled {
     let answer = read(&context, ClusterQuery::Hosts).await?;
     let Answer::Hosts(report) = &*answer else {
         unreachable!("hosts answer a question about them");

@@ -1,9 +1,6 @@
 //! The overview page: one headline, its cause and the next step, whatever else needs attention, and the last deployments.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -28,7 +25,7 @@ use super::solr::Collections;
 use super::steps::StepView;
 use super::timeline::Timeline;
 use super::{BAD, Frame, may, show};
-use crate::server::RequestContext;
+use crate::server::Context;
 use crate::supervisor::Snapshot;
 
 /// The maximum number of hosts on the page; hosts that need attention come first.
@@ -99,10 +96,7 @@ impl HostView {
 }
 
 /// Returns the overview.
-pub(crate) async fn overview(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(submitted): Query<Submitted>,
-) -> Response {
+pub(crate) async fn overview(context: Context, Query(submitted): Query<Submitted>) -> Response {
     let answers = submitted.rows(&context).await;
     let snapshot = context.handle.snapshot();
     let report = &snapshot.report;

@@ -1,9 +1,6 @@
 //! The plan and drift pages, and the plan outline that forms also show.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use treekeeper_app::inspect::places::SourceLines;
@@ -21,8 +18,8 @@ use super::commit::Commit;
 use super::reads::read;
 use super::steps::{Button, StepView};
 use super::{Frame, may, show};
-use crate::server::RequestContext;
 use crate::server::answer::Handled;
+use crate::server::{Context, RequestContext};
 
 /// The page at `/plan` and `/drift`.
 #[derive(Template)]
@@ -137,19 +134,13 @@ impl Reason {
 }
 
 /// Returns the page of the plan.
-pub(crate) async fn plan(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(params): Query<ChangeParams>,
-) -> Handled {
+pub(crate) async fn plan(context: Context, Query(params): Query<ChangeParams>) -> Handled {
     let query = ClusterQuery::plan(None);
     page(&context, query, &params).await
 }
 
 /// Returns the drift page.
-pub(crate) async fn drift(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(params): Query<ChangeParams>,
-) -> Handled {
+pub(crate) async fn drift(context: Context, Query(params): Query<ChangeParams>) -> Handled {
     page(&context, ClusterQuery::Drift(None), &params).await
 }
 

@@ -1,19 +1,13 @@
 //! The Refresh button, which triggers a fetch as a webhook does.
 
-use std::sync::Arc;
-
-use axum::Extension;
 use axum::extract::RawQuery;
 use axum::response::Redirect;
 
-use crate::server::RequestContext;
+use crate::server::Context;
 use crate::server::form::{fields, next};
 
 /// Triggers a fetch, and returns to the page that the query names.
-pub(crate) async fn submit(
-    Extension(context): Extension<Arc<RequestContext>>,
-    RawQuery(query): RawQuery,
-) -> Redirect {
+pub(crate) async fn submit(context: Context, RawQuery(query): RawQuery) -> Redirect {
     context.fleet.hook();
     Redirect::to(next(&fields(&query.unwrap_or_default())))
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Extension;
 use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
@@ -11,10 +10,10 @@ use axum::response::Response;
 use treekeeper_model::code::Code;
 
 use super::{Frame, Renewal, show};
-use crate::server::RequestContext;
 use crate::server::answer::RefusalDetails;
 use crate::server::form::{UnsentForm, address};
 use crate::server::prefix::Prefix;
+use crate::server::{Context, RequestContext};
 
 /// The page of a refusal.
 #[derive(Template)]
@@ -40,11 +39,7 @@ fn is_of_a_person(path: &str, headers: &HeaderMap) -> bool {
 }
 
 /// Converts a JSON error response into a page, for browsers.
-pub(crate) async fn for_people(
-    Extension(context): Extension<Arc<RequestContext>>,
-    request: Request,
-    next: Next,
-) -> Response {
+pub(crate) async fn for_people(context: Context, request: Request, next: Next) -> Response {
     let is_person = is_of_a_person(request.uri().path(), request.headers());
     let is_read = request.method().is_safe();
     let mut response = next.run(request).await;

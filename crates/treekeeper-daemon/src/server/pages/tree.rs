@@ -1,9 +1,6 @@
 //! The tree page: one live znode, its definition in the files, and its children.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use serde::Deserialize;
@@ -23,9 +20,9 @@ use super::code::{self, LINES_MAX, Line, untabbed};
 use super::reads::{read, read_optional};
 use super::side_tree::{self, Level};
 use super::{Frame, search, show};
-use crate::server::RequestContext;
 use crate::server::answer::Handled;
 use crate::server::form::address;
+use crate::server::{Context, RequestContext};
 
 /// The tabs of a znode's page, with their labels.
 const TABS: [(&str, &str); 4] = [
@@ -108,10 +105,7 @@ struct Pair {
 }
 
 /// Returns the page of a znode, or the search results.
-pub(crate) async fn tree(
-    Extension(context): Extension<Arc<RequestContext>>,
-    Query(params): Query<TreeParams>,
-) -> Handled {
+pub(crate) async fn tree(context: Context, Query(params): Query<TreeParams>) -> Handled {
     if !params.text.trim().is_empty() {
         return search::page(&context, params.text.trim()).await;
     }

@@ -2,7 +2,6 @@
 //! button, which are in view together.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use askama::Template;
 use axum::Extension;
@@ -26,7 +25,7 @@ use crate::server::pages::pipeline::Pipeline;
 use crate::server::pages::plan::Outline;
 use crate::server::pages::steps::sync_title;
 use crate::server::pages::{Frame, Renewal, sentences, show};
-use crate::server::{RequestContext, answer};
+use crate::server::{Context, answer};
 use crate::supervisor::preview::{Effect, Preview, consequences};
 
 /// The most commits that an approval lists.
@@ -80,10 +79,10 @@ struct Group {
 /// Returns a form with its preview.
 pub(crate) async fn show_form(
     Extension((form, place)): Extension<(Form, Place)>,
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     RawQuery(query): RawQuery,
 ) -> Response {
-    let draft = match Draft::new(context, form, place, &query.unwrap_or_default()).await {
+    let draft = match Draft::new(context.0, form, place, &query.unwrap_or_default()).await {
         Ok(draft) => draft,
         Err(problem) => return answer::problem(&problem),
     };

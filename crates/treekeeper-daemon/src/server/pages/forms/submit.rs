@@ -23,7 +23,7 @@ use super::outcome;
 use super::page::{busy, render};
 use crate::server::form::address;
 use crate::server::pages::form::{Form, Place};
-use crate::server::{RequestContext, answer};
+use crate::server::{Context, answer};
 use crate::supervisor::preview::{Preview, consequences};
 
 /// How often, and at which intervals, a submission looks for the end of a queued action before it shows it as running.
@@ -50,12 +50,12 @@ impl Submissions {
 /// Runs the action of a form and redirects to its outcome, or returns the form with the reason why nothing ran.
 pub(crate) async fn submit(
     Extension((form, place)): Extension<(Form, Place)>,
-    Extension(context): Extension<Arc<RequestContext>>,
+    context: Context,
     body: String,
 ) -> Response {
     // A browser abandons its request on a second click, which must not interrupt the first submission.
     let submitted = tokio::spawn(async move {
-        match Draft::new(context, form, place, &body).await {
+        match Draft::new(context.0, form, place, &body).await {
             Ok(draft) => submit_once(&draft).await,
             Err(problem) => answer::problem(&problem),
         }

@@ -5,6 +5,8 @@ use treekeeper_model::{CommandLine, Phrase, ZnodePath};
 use treekeeper_sync::action::{Action, Overrides, PauseBody, Role, Step, StepAction, StepKind, Subject};
 use treekeeper_sync::remedies::SyncCommand;
 
+use super::form::Form;
+use super::form::Place::{Cluster, Fleet};
 use crate::server::form::address;
 
 /// A step as a page shows it.
@@ -78,61 +80,51 @@ impl Button {
 fn form(action: &Action) -> Option<(&'static str, String)> {
     let overrides = action.overrides();
 
-    Some(match action {
+    let (form, place, fields) = match action {
         // The form of a sync has only the overrides that its plan needs.
         Action::Sync(_) if overrides.drop_reload => return None,
         Action::Sync(sync) => {
             let commit = ("commit", sync.revision.as_deref().unwrap_or_default());
             match (overrides.repair, overrides.lifts_a_check()) {
-                (true, false) => ("Heal", address("/orders/heal", &[commit])),
+                (true, false) => (Form::Heal, Cluster, vec![commit]),
                 // A heal takes no overrides.
                 (true, true) => return None,
-                (false, _) => (sync_title(&overrides), address("/orders/sync", &[commit])),
+                (false, _) => return Some((sync_title(&overrides), address("/orders/sync", &[commit]))),
             }
         }
         Action::Rollback(rollback) => (
-            "Roll back",
-            address("/orders/rollback", &[("target", &rollback.target)]),
+            Form::Rollback,
+            Cluster,
+            vec![("target", rollback.target.as_str())],
         ),
-        Action::Resume(resume) => (
-            "Resume",
-            address(
-                "/orders/resume",
-                &[("commit", resume.version.as_deref().unwrap_or_default())],
-            ),
-        ),
-        Action::Retry(retry) => match &retry.stage {
-            Some(stage) => (
-                "Retry",
-                address("/fleet/retry", &[("stage", stage), ("commit", &retry.commit)]),
-            ),
-            None => ("Retry", address("/orders/retry", &[("commit", &retry.commit)])),
-        },
-        Action::Drain(drain) => ("Drain", address("/orders/drain", &[("host", &drain.host)])),
-        Action::RemoveHost(removal) => (
-            "Remove",
-            address("/orders/remove-host", &[("host", &removal.host)]),
-        ),
-        Action::Unpin => ("Unpin", "/orders/unpin".to_owned()),
+        Action::Resume(resume) => {
+            let commit = resume.version.as_deref().unwrap_or_default();
+            (Form::Resume, Cluster, vec![("commit", commit)])
+        }
+        Action::Retry(retry) => {
+            let commit = ("commit", retry.commit.as_str());
+            match retry.stage.as_deref() {
+                Some(stage) => (Form::Retry, Fleet, vec![("stage", stage), commit]),
+                None => (Form::Retry, Cluster, vec![commit]),
+            }
+        }
+        Action::Drain(drain) => (Form::Drain, Cluster, vec![("host", drain.host.as_str())]),
+        Action::RemoveHost(removal) => (Form::RemoveHost, Cluster, vec![("host", removal.host.as_str())]),
+        Action::Unpin => (Form::Unpin, Cluster, Vec::new()),
         Action::Pause(PauseBody(hold)) => {
             let (what, path) = match hold {
                 Hold::Heal { path, .. } => ("heal", path.as_ref().map_or("", ZnodePath::as_str)),
                 Hold::Sync { .. } | Hold::Hosts => ("sync", ""),
             };
-            (
-                "End the pause",
-                address("/orders/unpause", &[("what", what), ("path", path)]),
-            )
+            (Form::Unpause, Cluster, vec![("what", what), ("path", path)])
         }
-        Action::Approve(grant) => (
-            "Approve",
-            address(
-                "/fleet/approve",
-                &[("stage", &grant.stage), ("commit", &grant.commit)],
-            ),
-        ),
+        Action::Approve(grant) => {
+            let fields = vec![("stage", grant.stage.as_str()), ("commit", grant.commit.as_str())];
+            (Form::Approve, Fleet, fields)
+        }
         _ => return None,
-    })
+    };
+    Some((form.title(), address(&form.address(place), &fields)))
 }
 
 /// Returns the title and the address of the page about a subject.

@@ -11,14 +11,14 @@ use treekeeper_app::settings::principals::Principals;
 use treekeeper_config::changed_files::ChangedFiles;
 use treekeeper_model::Problem;
 use treekeeper_process::{service_manager, system};
-use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::activity::{Activity, ActivityKind};
 
 use super::Log;
 use super::clusters::Clusters;
 use super::configured::{self, Configuration, LoadedConfiguration};
 use crate::notifier::NotifierSettings;
 use crate::server::{HookRules, Oidc, ServerConfig};
-use crate::supervisor::{Fleet, Note};
+use crate::supervisor::Fleet;
 
 /// The parts of the daemon that a reload updates.
 pub(super) struct Reloader<'a> {
@@ -141,7 +141,7 @@ impl Reloader<'_> {
             self.server_config
                 .borrow()
                 .fleet
-                .note(&Note::new(ActivityKind::Configuration, text));
+                .note(&Activity::new(ActivityKind::Configuration, text));
         }
     }
 

@@ -21,7 +21,7 @@ use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_http::{Authorities, Client};
 use treekeeper_model::Problem;
 use treekeeper_process::progress::NOTE;
-use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
@@ -30,7 +30,7 @@ use treekeeper_session::SessionOptions;
 use treekeeper_status::Kind;
 use treekeeper_sync::operation::Timestamp;
 
-use crate::supervisor::{Handle, Note, Snapshot};
+use crate::supervisor::{Handle, Snapshot};
 
 /// How long a server may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
@@ -324,7 +324,7 @@ impl Notifier {
                      {why}"
                 );
                 tracing::warn!(target: NOTE, "{text}");
-                self.handle.note(Note::new(ActivityKind::Notification, text));
+                self.handle.note(Activity::new(ActivityKind::Notification, text));
                 self.handle.measures().disabled(name);
                 "disabled"
             }

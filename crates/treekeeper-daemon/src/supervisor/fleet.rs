@@ -18,6 +18,7 @@ use treekeeper_controller::{Promoter, Source};
 use treekeeper_engine as engine;
 use treekeeper_model::{Problem, Revision, phrase};
 use treekeeper_promotion::{ClusterBlocker, CommitRequest, Facts, Member};
+use treekeeper_report::activity::Activity;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::fleet::FleetReport;
 use treekeeper_report::fleet_action::FleetActionReport;
@@ -29,7 +30,6 @@ use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 
 use super::handle::Handle;
-use super::journal::Note;
 use super::measures::GitMetrics;
 use super::on_thread;
 use super::reader::{Reader, absent_if_unknown};
@@ -101,7 +101,7 @@ impl Fleet {
     }
 
     /// Adds an activity to every cluster.
-    pub fn note(&self, note: &Note) {
+    pub fn note(&self, note: &Activity) {
         self.clusters
             .iter()
             .for_each(|cluster| cluster.handle.note(note.clone()));

@@ -15,14 +15,14 @@ use treekeeper_model::{Problem, ZnodePath, whole_seconds};
 use treekeeper_process::progress::NOTE;
 use treekeeper_promotion::HiddenNames;
 use treekeeper_reconciler::Schedule;
-use treekeeper_report::activity::ActivityReport;
+use treekeeper_report::activity::{Activity, ActivityReport};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_status::{ClusterStatus, Kind, StatusInputs};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::operation::Timestamp;
 
-use super::journal::{Journal, Note};
+use super::journal::Journal;
 use super::logouts::Logouts;
 use super::{DaemonMetrics, Disclosure, PendingAction, Settings, Submitted, on_thread};
 
@@ -244,7 +244,7 @@ impl Handle {
     }
 
     /// Adds an activity.
-    pub fn note(&self, note: Note) {
+    pub fn note(&self, note: Activity) {
         self.journal.note(note);
     }
 

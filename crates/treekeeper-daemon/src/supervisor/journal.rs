@@ -15,40 +15,13 @@ const KEPT_MAX: usize = 500;
 /// Actions that are kept, for callers that wait while the audit log cannot be written.
 const ACTIONS_MAX: usize = 100;
 
-/// An activity to record.
-#[derive(Clone, Debug)]
-pub struct Note {
-    pub kind: ActivityKind,
-    /// One sentence; safe to print.
-    pub text: Phrase,
-    pub by: Option<String>,
-    pub order: Option<String>,
-    pub commit: Option<String>,
-    /// See [`Activity::is_resolved`].
-    pub is_resolved: bool,
-}
-
-impl Note {
-    /// Returns a note of an activity that no operator requested.
-    pub fn new(kind: ActivityKind, text: impl Into<Phrase>) -> Note {
-        Note {
-            kind,
-            text: text.into(),
-            by: None,
-            order: None,
-            commit: None,
-            is_resolved: false,
-        }
-    }
-
-    /// Returns the note of an action.
-    pub(super) fn of_action(entry: &AuditEntry) -> Note {
-        Note {
-            by: Some(printable(&entry.by).into_owned()),
-            order: Some(entry.id.clone()),
-            commit: entry.commit.clone(),
-            ..Note::new(ActivityKind::Order, sentence(entry.sentence()))
-        }
+/// Returns the activity of an action.
+pub(super) fn of_action(entry: &AuditEntry) -> Activity {
+    Activity {
+        by: Some(printable(&entry.by).into_owned()),
+        order: Some(entry.id.clone()),
+        commit: entry.commit.clone(),
+        ..Activity::new(ActivityKind::Order, sentence(entry.sentence()))
     }
 }
 
@@ -62,8 +35,8 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Records an activity; the oldest is dropped if there are too many.
-    pub(super) fn note(&self, note: Note) {
+    /// Records an activity with a new id and the current time; the oldest is dropped if there are too many.
+    pub(super) fn note(&self, note: Activity) {
         let now = Timestamp::now();
         let mut activities = self.lock();
         // Use timestamps instead of a counter, so that the ids also increase across a restart.
@@ -72,12 +45,7 @@ impl Journal {
         activities.push_back(Activity {
             id: soonest.max(last + 1),
             at: utc(now),
-            kind: note.kind,
-            text: note.text,
-            by: note.by,
-            order: note.order,
-            commit: note.commit,
-            is_resolved: note.is_resolved,
+            ..note
         });
         let surplus = activities.len().saturating_sub(KEPT_MAX);
         activities.drain(..surplus);
@@ -86,7 +54,7 @@ impl Journal {
     }
 
     /// Records an activity unless it repeats the last one of its kind, so that retries are recorded once.
-    pub(super) fn note_once(&self, note: Note) {
+    pub(super) fn note_once(&self, note: Activity) {
         let is_repeated = {
             let activities = self.lock();
             let last = activities.iter().rev().find(|last| last.kind == note.kind);
@@ -104,7 +72,7 @@ impl Journal {
         actions.push_front(entry.clone());
         actions.truncate(ACTIONS_MAX);
         drop(actions);
-        self.note(Note::of_action(entry));
+        self.note(of_action(entry));
     }
 
     /// Returns a recorded action, with its outcome if it has ended.
@@ -167,7 +135,7 @@ mod tests {
         let changes = journal.changes();
         let before = changes.get().generation();
         for number in 0..=KEPT_MAX {
-            journal.note(Note::new(ActivityKind::Sync, number.to_string()));
+            journal.note(Activity::new(ActivityKind::Sync, number.to_string()));
         }
         let kept = journal.activities();
         assert_eq!((kept.len(), &*kept[0].text), (KEPT_MAX, "1"));

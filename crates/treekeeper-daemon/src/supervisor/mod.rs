@@ -39,7 +39,6 @@ use treekeeper_sync::operation::Timestamp;
 pub use disclosure::Disclosure;
 pub use fleet::{Cluster, Fleet};
 pub use handle::{Counters, Handle, Snapshot};
-pub use journal::Note;
 pub(crate) use measures::DaemonMetrics;
 pub use measures::GitMetrics;
 pub use reader::Reader;

@@ -3,7 +3,7 @@
 use treekeeper_controller::daemon::Notice;
 use treekeeper_model::{listed, phrase};
 use treekeeper_reconciler::Role;
-use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_report::summary;
 use treekeeper_status::drift::Drift;
 use treekeeper_status::outcome::reasons::needs_another_commit;
@@ -11,16 +11,16 @@ use treekeeper_status::{Attempt, ClusterStatus, Kind};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
-use super::journal::{Note, sentence};
+use super::journal::{of_action, sentence};
 
 /// Znodes that an activity names.
 const CONTESTED_SHOWN_MAX: usize = 5;
 
 /// Returns the activity to record for a notice, if any.
-pub(super) fn activity(notice: &Notice) -> Option<Note> {
+pub(super) fn activity(notice: &Notice) -> Option<Activity> {
     match notice {
         Notice::Log(_) | Notice::RolledBack(_) | Notice::Retried(_) => None,
-        Notice::Withheld(commit, wait) => Some(Note::new(
+        Notice::Withheld(commit, wait) => Some(Activity::new(
             ActivityKind::Sync,
             phrase!("Holding back {}: {}.", commit, wait.phrase()),
         )),
@@ -30,9 +30,9 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             } else {
                 ActivityKind::Sync
             };
-            Some(Note {
+            Some(Activity {
                 commit: Some(verdict.commit.to_string()),
-                ..Note::new(kind, verdict.sentence().words("."))
+                ..Activity::new(kind, verdict.sentence().words("."))
             })
         }
         // Only the conditions know whether a refusal has kept a commit from the cluster.
@@ -44,11 +44,11 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Polled(receipt) => of_receipt(receipt),
         Notice::Compared(drift) if drift.is_found() => {
             let text = format!("The tree has drifted: {}.", drift.counted());
-            Some(Note::new(ActivityKind::Drift, text))
+            Some(Activity::new(ActivityKind::Drift, text))
         }
-        Notice::Compared(Drift::Known(..)) => Some(Note {
+        Notice::Compared(Drift::Known(..)) => Some(Activity {
             is_resolved: true,
-            ..Note::new(ActivityKind::Drift, "The tree is in sync.")
+            ..Activity::new(ActivityKind::Drift, "The tree is in sync.")
         }),
         Notice::Compared(Drift::Unknown(_)) => None,
         Notice::Healed(receipt) => {
@@ -65,17 +65,20 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Contested(paths) => {
             let paths = listed(paths, CONTESTED_SHOWN_MAX);
             let text = format!("Another client keeps changing {paths} after every heal.");
-            Some(Note::new(ActivityKind::Heal, text))
+            Some(Activity::new(ActivityKind::Heal, text))
         }
-        Notice::Elected(Role::Leader) => Some(Note::new(ActivityKind::Leader, "This replica is the leader.")),
-        Notice::Elected(Role::Standby) => {
-            Some(Note::new(ActivityKind::Leader, "Another replica is the leader."))
+        Notice::Elected(Role::Leader) => {
+            Some(Activity::new(ActivityKind::Leader, "This replica is the leader."))
         }
-        Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
+        Notice::Elected(Role::Standby) => Some(Activity::new(
+            ActivityKind::Leader,
+            "Another replica is the leader.",
+        )),
+        Notice::Action(entry) if entry.is_pending() => Some(of_action(entry)),
         // The journal records actions together with their outcomes.
         Notice::Action(_) => None,
-        Notice::Unguarded(why) => Some(Note::new(ActivityKind::Refusal, sentence(why.clone()))),
-        Notice::Unreachable(problem) => Some(Note::new(
+        Notice::Unguarded(why) => Some(Activity::new(ActivityKind::Refusal, sentence(why.clone()))),
+        Notice::Unreachable(problem) => Some(Activity::new(
             ActivityKind::Failure,
             sentence(problem.failure().message.clone()),
         )),
@@ -83,12 +86,12 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
 }
 
 /// Returns the activities for a stop or a blocked commit that an earlier status did not have.
-pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Note> {
+pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Activity> {
     let mut notes = Vec::new();
     if let Some(origin) = new.find(Kind::Stopped).and_then(|stop| new.hold_origin(stop))
         && !old.has(Kind::Stopped)
     {
-        notes.push(Note::new(
+        notes.push(Activity::new(
             ActivityKind::Failure,
             sentence(phrase!("ALL STOP, {}", origin)),
         ));
@@ -99,16 +102,16 @@ pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<No
         .filter(|condition| !old.conditions.contains(condition))
     {
         if let Some(next) = condition.blocked() {
-            notes.push(Note {
+            notes.push(Activity {
                 commit: next.commit.as_ref().map(ToString::to_string),
-                ..Note::new(ActivityKind::Refusal, sentence(condition.message()))
+                ..Activity::new(ActivityKind::Refusal, sentence(condition.message()))
             });
         }
     }
     notes
 }
 
-fn of_receipt(receipt: &Receipt) -> Option<Note> {
+fn of_receipt(receipt: &Receipt) -> Option<Activity> {
     let ending = Attempt::of(receipt, Command::Serve);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());
@@ -128,8 +131,8 @@ fn of_receipt(receipt: &Receipt) -> Option<Note> {
         ),
         Outcome::Failed(_) | Outcome::Unknown(_) => (ActivityKind::Failure, sentence(reason)),
     };
-    Some(Note {
+    Some(Activity {
         commit: ending.commit.map(|commit| commit.to_string()),
-        ..Note::new(kind, text)
+        ..Activity::new(kind, text)
     })
 }

@@ -13,14 +13,14 @@ use treekeeper_engine::{CacheRequest, Connection};
 use treekeeper_model::ZnodePath;
 use treekeeper_reconciler::Ending;
 use treekeeper_reconciler::election::RELEASE;
-use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_session::Session;
 use treekeeper_status::{ClusterStatus, StatusInputs};
 use treekeeper_sync::operation::Timestamp;
 
 use super::handle::Snapshot;
-use super::journal::{Journal, Note};
+use super::journal::Journal;
 use super::logouts::Logouts;
 use super::measures::DaemonMetrics;
 use super::notice::{activity, new_activities};
@@ -100,7 +100,7 @@ impl Process for ThisProcess {
             Progress::Read(report) => self.measures.read(report),
             Progress::Unreadable(problem) => {
                 self.journal
-                    .note_once(Note::new(ActivityKind::Failure, format!("{problem}.")));
+                    .note_once(Activity::new(ActivityKind::Failure, format!("{problem}.")));
             }
             Progress::TreeWritten => self.changed(&[Topic::Plan, Topic::Drift]),
             Progress::Audited => self.changed(&[Topic::Activity]),

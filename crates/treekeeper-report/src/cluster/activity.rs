@@ -62,6 +62,22 @@ pub struct ActivityReport {
     pub activities: Vec<Activity>,
 }
 
+impl Activity {
+    /// Returns an activity that no operator requested. It gets its id and time when it is recorded.
+    pub fn new(kind: ActivityKind, text: impl Into<Phrase>) -> Activity {
+        Activity {
+            id: 0,
+            at: String::new(),
+            kind,
+            text: text.into(),
+            by: None,
+            order: None,
+            commit: None,
+            is_resolved: false,
+        }
+    }
+}
+
 impl ActivityReport {
     /// Returns a line for each activity; `None` if there is none.
     pub fn text(&self) -> Option<String> {

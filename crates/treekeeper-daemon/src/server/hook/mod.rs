@@ -20,11 +20,10 @@ use signature::Verifier;
 use strum::{IntoStaticStr, VariantArray};
 use tokio::time::timeout;
 use treekeeper_process::progress::NOTE;
-use treekeeper_report::activity::ActivityKind;
+use treekeeper_report::activity::{Activity, ActivityKind};
 use treekeeper_sync::operation::Timestamp;
 
 use super::{Context, RequestContext, answer};
-use crate::supervisor::Note;
 
 pub use payload::Followed;
 pub use signature::HookSecrets;
@@ -282,7 +281,7 @@ pub(super) async fn receive(context: Context, headers: HeaderMap, body: Body) ->
         context.fleet.hook();
         // A burst of webhooks must not push all other entries out of the activity log.
         if context.hooks.seen().is_worth_a_note() {
-            context.fleet.note(&Note::new(
+            context.fleet.note(&Activity::new(
                 ActivityKind::Hook,
                 "Webhook received; fetching the branch.",
             ));
@@ -318,7 +317,7 @@ impl RequestContext {
     pub(super) fn log_refusal(&self, refusal: Refusal) {
         if self.hooks.seen().logged.insert(refusal) {
             tracing::warn!(target: NOTE, "rejected a webhook: {refusal}");
-            self.fleet.note(&Note::new(
+            self.fleet.note(&Activity::new(
                 ActivityKind::Hook,
                 format!("Rejected a webhook: {refusal}."),
             ));

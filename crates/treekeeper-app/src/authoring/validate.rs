@@ -434,15 +434,7 @@ impl ValidationResult {
 
 /// Converts an error in a repository file into a diagnostic.
 pub(crate) fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnostic {
-    Diagnostic {
-        code: SettingsFault::CODE,
-        help: Some(fault.hint().to_owned()),
-        message: fault.message,
-        primary: Label {
-            source: file.readable(),
-            span: fault.span.unwrap_or(0..0),
-            text: String::new(),
-        },
-        secondary: None,
-    }
+    let help = fault.hint().to_owned();
+    let place = Label::new(&file.readable(), fault.span.unwrap_or(0..0));
+    Diagnostic::new(SettingsFault::CODE, fault.message, place).with_help(help)
 }

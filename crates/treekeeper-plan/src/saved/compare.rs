@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use schemars::JsonSchema;
+use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
 use treekeeper_model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
 use treekeeper_secrets::SecretNames;
@@ -12,9 +14,14 @@ use super::{HostsBase, SavedAcl, SavedOperation, SavedPlan, StateBase, hosts_bas
 use crate::{Change, Plan, Secrets};
 
 /// A precondition of a saved plan that no longer holds; safe to print.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(
+    rename = "StaleItemReport",
+    description = "One change since a plan was saved."
+)]
 pub struct StaleItem {
     pub path: String,
+    /// The state that the plan expects.
     pub expected: String,
     pub found: String,
 }

@@ -82,7 +82,7 @@ pub struct Ending {
     pub holder: Option<CandidateReport>,
     /// The changes since a stale plan was saved.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub moved: Option<Vec<StaleItemReport>>,
+    pub moved: Option<Vec<StaleItem>>,
     /// The snapshot that was planned over, if it was not the live tree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<SnapshotReport>,
@@ -97,24 +97,9 @@ pub struct Ending {
     pub zxid: Option<i64>,
 }
 
-/// One change since a plan was saved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct StaleItemReport {
-    pub path: String,
-    /// The state that the plan expects.
-    pub expected: String,
-    pub found: String,
-}
-
 impl Ending {
     /// Returns the outcome of an operation, with secrets masked.
     pub fn of(receipt: &Receipt) -> Ending {
-        // These are the items that have changed since a saved plan was made, and so make it stale.
-        let moved = |moved: &StaleItem| StaleItemReport {
-            path: moved.path.clone(),
-            expected: moved.expected.clone(),
-            found: moved.found.clone(),
-        };
         Ending {
             schema: SCHEMA,
             outcome: word(&receipt.outcome),
@@ -148,7 +133,7 @@ impl Ending {
                 _ => None,
             },
             moved: match &receipt.outcome {
-                Outcome::Stale(stale) => Some(stale.items.iter().map(moved).collect()),
+                Outcome::Stale(stale) => Some(stale.items.clone()),
                 _ => None,
             },
             snapshot: None,

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_controller::admission::{SyncRequest, sync_request};
 use treekeeper_controller::steps::{drop_advice, drop_owed};
 use treekeeper_controller::store::records;
-use treekeeper_controller::{self as controller, Runtime, rollback};
+use treekeeper_controller::{self as controller, Runtime, Service as _, rollback};
 use treekeeper_engine::{self as engine, Connection, Updates};
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
@@ -36,8 +36,6 @@ use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run, on_new
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
 
-/// The longest that an action may keep a daemon waiting for the lock.
-const DAEMON_LOCK_WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// How long a daemon's resume waits for git, so that it is answered in time.
 const DAEMON_GIT_MAX: Duration = Duration::from_secs(2);
 /// The maximum size of a cluster version that an operator names: the state and the history copy it.
@@ -50,11 +48,6 @@ const WITHOUT_SESSION: [Code; 5] = [
     Code::NO_QUORUM,
     Code::DEADLINE,
 ];
-
-/// Returns the id of a new action, under which the audit log will have it.
-pub fn new_action_id() -> String {
-    audit::new_id()
-}
 
 /// Refuses arguments that make no sense, before anything connects or is queued.
 ///
@@ -214,34 +207,6 @@ impl ClusterService {
                 Ok(written)
             }
         }
-    }
-
-    /// Returns the service with the actor and the lock wait of a request.
-    pub fn acting(&self, request: &ActionRequest, id: Option<&str>) -> ClusterService {
-        let wait_max = if self.is_daemon {
-            DAEMON_LOCK_WAIT_MAX
-        } else {
-            Duration::MAX
-        };
-        let wait = request
-            .action
-            .overrides()
-            .lock_wait_ms
-            .map(|wait| Duration::from_millis(wait).min(wait_max));
-
-        let mut service = ClusterService {
-            actor: request.by.clone(),
-            ..self.clone()
-        }
-        .waiting(wait)
-        .declining_backups(matches!(&request.action, Action::Restore(restore) if restore.no_backup));
-        if let Ok(syncer) = &mut service.syncer {
-            syncer.actor = request.by.clone();
-            syncer.policy.reason = request.reason.clone();
-            syncer.policy.reviewed.clone_from(&request.reviewed);
-            syncer.order = id.map(str::to_owned);
-        }
-        service
     }
 
     /// Appends an entry to the audit log, on a session of its own unless `connection` is usable.

@@ -24,7 +24,7 @@ use treekeeper_session::runtime::Tokio;
 use treekeeper_session::short_lived::with_short_connect_timeout;
 use treekeeper_solr::{self as solr, CatchUp, DueReindex, ReindexResults, ReindexTerms};
 use treekeeper_status::observation::Records;
-use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Recurrence, SeenGenerations};
 use treekeeper_sync::intervention::{Command, Ending};
 use treekeeper_sync::operation::{Depth, Event, Mode, Outcome, Receipt, Restore, Timestamp};
@@ -37,6 +37,9 @@ use crate::inspect::trees::TreeReader;
 use crate::operate::{intervene, status};
 use crate::repository::Repository;
 use crate::repository::memory::GenerationRecord;
+
+/// The longest that an action may keep a daemon waiting for the lock.
+const DAEMON_LOCK_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 impl Service for ClusterService {
     type Runtime = Tokio;
@@ -93,7 +96,30 @@ impl Service for ClusterService {
     }
 
     fn acting(&self, request: &ActionRequest, id: Option<&str>) -> ClusterService {
-        ClusterService::acting(self, request, id)
+        let wait_max = if self.is_daemon {
+            DAEMON_LOCK_WAIT_MAX
+        } else {
+            Duration::MAX
+        };
+        let wait = request
+            .action
+            .overrides()
+            .lock_wait_ms
+            .map(|wait| Duration::from_millis(wait).min(wait_max));
+
+        let mut service = ClusterService {
+            actor: request.by.clone(),
+            ..self.clone()
+        }
+        .waiting(wait)
+        .declining_backups(matches!(&request.action, Action::Restore(restore) if restore.no_backup));
+        if let Ok(syncer) = &mut service.syncer {
+            syncer.actor = request.by.clone();
+            syncer.policy.reason = request.reason.clone();
+            syncer.policy.reviewed.clone_from(&request.reviewed);
+            syncer.order = id.map(str::to_owned);
+        }
+        service
     }
 
     fn has_same_connection(&self, other: &ClusterService) -> bool {
@@ -203,8 +229,9 @@ impl Service for ClusterService {
         intervene::intervene(connection, command, None, &self.actor, cancel).await
     }
 
+    /// Waits at most 10 s for the remote.
     async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
-        ClusterService::resolve(self, revision, cancel).await
+        Ok(engine::resolve(self.repository()?.source(revision).with_quick_fetch(), cancel).await?)
     }
 
     async fn mirrored(&self, id: &str, cancel: &CancellationToken) -> Option<Mirrored> {

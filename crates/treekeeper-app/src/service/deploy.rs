@@ -209,16 +209,4 @@ impl ClusterService {
         };
         service.sync(&request, &self.operator, run).await
     }
-
-    /// Resolves a commit, tag or branch, or else the newest commit. Waits at most 10 s for the remote.
-    ///
-    /// # Errors
-    /// Fails if git fails or the call is cancelled.
-    pub async fn resolve(
-        &self,
-        revision: Option<&str>,
-        cancel: &CancellationToken,
-    ) -> Result<Revision, Problem> {
-        Ok(engine::resolve(self.repository()?.source(revision).with_quick_fetch(), cancel).await?)
-    }
 }

@@ -10,6 +10,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::service::{ClusterService, Run};
+use treekeeper_controller::Service as _;
 use treekeeper_controller::changes::Topic;
 use treekeeper_controller::daemon::{Controls, aborted, queue};
 use treekeeper_engine::{self as engine, Connection};

@@ -14,6 +14,7 @@ use treekeeper_app::repository::Repository;
 use treekeeper_app::service::fleet::folded;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::service::{Answer, Preview, Query, SyncPreview};
+use treekeeper_controller::Service as _;
 use treekeeper_controller::{Promoter, Source};
 use treekeeper_engine as engine;
 use treekeeper_model::{Problem, Revision, phrase};

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
+use treekeeper_controller::Service as _;
 use treekeeper_controller::Source;
 use treekeeper_controller::changes::Changes;
 use treekeeper_controller::rollback::Target;

@@ -9,6 +9,7 @@ use treekeeper_app::authoring::capture::{self, Checkout, Winner, Writing};
 use treekeeper_app::deploy::sync;
 use treekeeper_app::operate::status;
 use treekeeper_app::service::ClusterService;
+use treekeeper_controller::Service as _;
 use treekeeper_controller::znode_path::znode_path;
 use treekeeper_git as git;
 use treekeeper_model::code::Code;

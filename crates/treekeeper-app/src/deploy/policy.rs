@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_config::duration::duration;
 use treekeeper_config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use treekeeper_controller::admission::{Clearance, SyncRequest};
 use treekeeper_engine as engine;
@@ -61,14 +62,15 @@ impl SyncPolicy {
     /// Returns the policy from the configuration.
     ///
     /// # Errors
-    /// Fails if the connection string, a glob or a path is invalid.
+    /// Fails if the connection string, a duration, a glob or a path is invalid.
     pub(crate) fn new(
         config: &Config,
-        lock: LockStyle,
         rules: Rules,
-        lock_wait: Duration,
+        lock_wait: Option<Duration>,
         connection: &SessionOptions,
     ) -> Result<SyncPolicy, Problem> {
+        let lock_wait = lock_wait.map_or_else(|| duration("lock_wait", &config.lock_wait), Ok)?;
+
         // The chroot and the ACL are part of the requests, so they count toward a transaction's size.
         let (_, chroot) = zk::split(&connection.connect)?;
         let acl = connection.new_acl.fixed().unwrap_or_else(Acl::open);
@@ -87,7 +89,7 @@ impl SyncPolicy {
         }
 
         Ok(SyncPolicy {
-            lock,
+            lock: config.lock,
             lock_wait,
             rules,
             reason: None,

@@ -520,7 +520,7 @@ impl Settings {
     /// Returns the syncer for `actor` over `connection`; `lock_wait` overrides the configured one.
     ///
     /// # Errors
-    /// See `Settings::sync_policy`.
+    /// Fails if the connection string, a duration or a glob is invalid.
     pub fn syncer(
         &self,
         connection: SessionOptions,
@@ -540,7 +540,7 @@ impl Settings {
             on_refusal: self.config.health.as_ref().and_then(|keys| keys.on_failure),
             is_in_stage: self.stage.is_some(),
             hook_environment: self.hook_environment(),
-            policy: self.sync_policy(&connection, lock_wait)?,
+            policy: SyncPolicy::new(&self.config, self.rules(), lock_wait, &connection)?,
             memory: self.memory_of(&connection),
             connection,
             actor,
@@ -555,25 +555,6 @@ impl Settings {
             repository
                 .memory_of(&connection.connect)
                 .of_section(self.section.as_deref()),
-        )
-    }
-
-    /// Returns the rules of syncs and edits over `connection`; `lock_wait` overrides the configured one.
-    ///
-    /// # Errors
-    /// Fails if the connection string, a duration or a glob is invalid.
-    pub(crate) fn sync_policy(
-        &self,
-        connection: &SessionOptions,
-        lock_wait: Option<Duration>,
-    ) -> Result<SyncPolicy, Problem> {
-        let lock_wait = lock_wait.map_or_else(|| duration("lock_wait", &self.config.lock_wait), Ok)?;
-        SyncPolicy::new(
-            &self.config,
-            self.config.lock,
-            self.rules(),
-            lock_wait,
-            connection,
         )
     }
 }

@@ -14,9 +14,7 @@ use serde_json::Value;
 use treekeeper_app::inspect::history::EntryName;
 use treekeeper_app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
 use treekeeper_controller::znode_path::live_path;
-use treekeeper_model::code::Code;
-use treekeeper_model::problem::Kind;
-use treekeeper_model::{Failure, Problem};
+use treekeeper_model::Problem;
 use treekeeper_plan::Style;
 use treekeeper_report::hint::Invocation;
 use treekeeper_report::reply::Reply;
@@ -27,6 +25,7 @@ use super::answer::{Handled, bad_request};
 use super::form::fields;
 use super::gate::{forbidden, withheld};
 use super::{Context, RequestContext, answer};
+use crate::supervisor::absent_if_unknown;
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -311,7 +310,7 @@ async fn respond(context: &RequestContext, query: ClusterQuery, has_text: bool) 
     if let Answer::Plan(plan, _) = &*found
         && let Some(failure) = plan.failure()
     {
-        return Err(unplanned(failure).into());
+        return Err(absent_if_unknown(failure.clone().into()).into());
     }
 
     let view = View::default();
@@ -359,15 +358,6 @@ fn written(found: &Answer, view: View, reader: &Invocation, items_max: usize) ->
     let mut out = Bounded::default();
     found.write(&mut out, view, reader, Style::Plain, items_max)?;
     Ok(out.0)
-}
-
-/// Returns the problem of a failed plan. A missing commit is not a server error.
-fn unplanned(failure: &Failure) -> Problem {
-    let kind = match failure.code {
-        Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Kind::Absent,
-        _ => Kind::Error,
-    };
-    Problem::of(kind, failure.clone())
 }
 
 /// A string that is limited to the maximum size of a response.

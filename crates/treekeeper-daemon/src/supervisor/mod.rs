@@ -42,6 +42,7 @@ pub use handle::{Counters, Handle, Snapshot};
 pub(crate) use measures::DaemonMetrics;
 pub use measures::GitMetrics;
 pub use reader::Reader;
+pub(crate) use reader::absent_if_unknown;
 pub use settings::{Peers, Settings};
 pub(crate) use treekeeper_controller::changes::{Changes, Topic};
 pub use treekeeper_controller::daemon::Notice;

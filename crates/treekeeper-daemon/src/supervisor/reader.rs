@@ -527,7 +527,7 @@ impl Sources {
 }
 
 /// Marks the problem of resolving a name that git does not know as the caller's error, not the server's.
-pub(super) fn absent_if_unknown(problem: Problem) -> Problem {
+pub(crate) fn absent_if_unknown(problem: Problem) -> Problem {
     match problem.code() {
         Some(Code::GIT_ARGUMENT | Code::NO_REVISION) => Problem::of(Kind::Absent, problem.into()),
         _ => problem,

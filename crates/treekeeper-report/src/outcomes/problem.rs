@@ -9,7 +9,7 @@ use treekeeper_sync::remedies::{Command, sentences};
 
 use crate::conclusion::Conclusion;
 use crate::hint::Invocation;
-use crate::line::{Word, of_failure};
+use crate::line::{Line, Word, of_failure};
 use crate::reply::{Messages, Reply};
 
 /// Returns the refusal to queue an action for a leader of another release, with the command that needs no leader.
@@ -79,15 +79,17 @@ pub fn problem_reply(problem: &Problem, reader: &Invocation) -> Reply<Messages> 
     Reply::new(outcome, problem.code().into_iter().collect(), messages)
 }
 
+/// Returns the error or refusal of a command, and its hint.
+pub fn lines(problem: &Problem, command: Command) -> Vec<Line> {
+    let word = match problem.kind {
+        Kind::Refused | Kind::Stopped => Word::Refused,
+        Kind::Error | Kind::Absent | Kind::Denied | Kind::Unknown | Kind::Usage | Kind::Busy => Word::Error,
+    };
+    of_failure(word, problem.failure(), command)
+}
+
 impl From<&Problem> for Conclusion {
     fn from(problem: &Problem) -> Conclusion {
-        let word = match problem.kind {
-            Kind::Refused | Kind::Stopped => Word::Refused,
-            _ => Word::Error,
-        };
-        Conclusion::new(
-            problem.kind.into(),
-            of_failure(word, problem.failure(), Command::Sync),
-        )
+        Conclusion::new(problem.kind.into(), lines(problem, Command::Sync))
     }
 }

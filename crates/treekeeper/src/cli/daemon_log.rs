@@ -9,7 +9,7 @@ use treekeeper_model::{listed, printable};
 use treekeeper_reconciler::Role;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::conclusion::ActionState;
-use treekeeper_report::{Line, ending, follow_up, summary};
+use treekeeper_report::{Line, ending, follow_up, problem, summary};
 use treekeeper_status::drift::{Drift, UnknownDrift};
 use treekeeper_sync::operation::{Event, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
@@ -65,7 +65,7 @@ impl DaemonLog {
                 "this daemon can neither deploy nor heal: {why} [{}]",
                 Code::SAFEGUARDS
             )),
-            Notice::Unreachable(problem) => say::problem_of(problem, Command::Serve),
+            Notice::Unreachable(problem) => say::lines(&problem::lines(problem, Command::Serve)),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),
             Notice::Elected(Role::Standby) if !self.quiet => {
                 say::say("Another replica is the leader; this replica is on standby.");

@@ -8,11 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstyle::Style;
 use jiff::Timestamp;
 use treekeeper_model::code::Code;
-use treekeeper_model::problem::Kind;
 use treekeeper_model::{Phrase, Problem};
-use treekeeper_report::{Line, Word};
+use treekeeper_report::{Line, Word, problem};
 use treekeeper_sync::operation::Event;
-use treekeeper_sync::remedies::{Command, sentences};
+use treekeeper_sync::remedies::Command;
 
 use super::terminal::{DIM, RED, YELLOW};
 use super::{fold, hints, log_format};
@@ -109,19 +108,7 @@ pub fn event_printer(quiet: bool) -> impl FnMut(&Event) {
 /// Writes why a command failed, and the next step.
 pub fn problem(problem: &Problem) {
     // The remedies of use case problems have the same wording for every one-shot command.
-    problem_of(problem, Command::Sync);
-}
-
-/// Writes an error or refusal of a command, and its hints.
-pub fn problem_of(problem: &Problem, command: Command) {
-    let word = match problem.kind {
-        Kind::Refused | Kind::Stopped => Word::Refused,
-        Kind::Error | Kind::Absent | Kind::Denied | Kind::Unknown | Kind::Usage | Kind::Busy => Word::Error,
-    };
-    reported(word, problem.code(), problem.message());
-    if let Some(text) = sentences(problem.remedies(), command) {
-        hint(text);
-    }
+    lines(&problem::lines(problem, Command::Sync));
 }
 
 /// Writes a line of a report.

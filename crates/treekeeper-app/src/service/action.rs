@@ -33,6 +33,7 @@ use super::hints::requested;
 use super::own_znodes::write;
 use super::performed::Audit;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run, on_new_session, unless};
+use crate::actor::actor;
 use crate::operate::lock::CandidateName;
 use crate::operate::{audit, intervene};
 
@@ -48,6 +49,16 @@ const WITHOUT_SESSION: [Code; 5] = [
     Code::NO_QUORUM,
     Code::DEADLINE,
 ];
+
+/// Returns the request of an action by this process's actor, with the secrets in its reason masked.
+pub fn own_request(action: Action, reason: Option<&str>) -> ActionRequest {
+    ActionRequest {
+        action,
+        by: actor(),
+        reason: reason.map(masked_reason),
+        reviewed: None,
+    }
+}
 
 /// Refuses arguments that make no sense, before anything connects or is queued.
 ///
@@ -71,16 +82,6 @@ pub fn check_action(action: &Action) -> Result<(), Problem> {
 }
 
 impl ClusterService {
-    /// Returns the request of an action by this process's actor.
-    pub fn request(&self, action: Action, reason: Option<String>) -> ActionRequest {
-        ActionRequest {
-            action,
-            by: self.actor.clone(),
-            reason: reason.as_deref().map(masked_reason),
-            reviewed: None,
-        }
-    }
-
     /// Runs an action of a command on a session of its own, and records it.
     ///
     /// # Errors

@@ -40,7 +40,7 @@ use crate::deploy::syncer::Syncer;
 use crate::promotion::health_check::HealthCheck;
 use crate::worker::blocking;
 
-pub use action::check_action;
+pub use action::{check_action, own_request};
 pub use answer::{Answer, Format, Output, Printed, StatusAnswer, View, WithCommits};
 pub use performed::{ActionResult, Detail};
 pub use query::{Preview, Purpose, Query, SyncPreview};

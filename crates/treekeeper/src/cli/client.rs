@@ -1,7 +1,7 @@
 //! Calls the cluster service: in this process, or through a daemon with `--server`.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
+use treekeeper_app::service::{ActionResult, ClusterService, Query, View, own_request};
 use treekeeper_config::private_file::random_key;
 use treekeeper_engine::{Job, Updates};
 use treekeeper_model::Problem;
@@ -73,7 +73,7 @@ pub fn perform(
         && (matches!(action, Action::Rollback(_)) || (matches!(action, Action::Restore(_)) && !global.quiet));
     // The plan already shows the changed znodes, so the summary lists none.
     let service = if shows_plan { service.listing(0) } else { service };
-    let request = service.request(action, reason);
+    let request = own_request(action, reason.as_deref());
 
     let mut print_event = say::event_printer(global.quiet);
     let mut printed = Ok(());

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
-use treekeeper_app::service::{Query, View};
+use treekeeper_app::service::{Query, View, own_request};
 use treekeeper_config::{SecretPlace, ServeKeys, read_text};
 use treekeeper_http::Authorities;
 use treekeeper_model::{Problem, phrase, printable};
@@ -12,9 +12,8 @@ use treekeeper_report::Line;
 use treekeeper_report::activity::ActivityReport;
 use treekeeper_report::audit::AuditEntry;
 use treekeeper_report::hint::Scope;
-use treekeeper_secrets::masked_reason;
 use treekeeper_status::outcome::exit::Exit;
-use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::action::Action;
 
 use super::global::Global;
 use super::output::print_rendered;
@@ -175,12 +174,8 @@ impl Daemon {
         reason: Option<String>,
         until: WaitUntil,
     ) -> Result<AuditEntry, Problem> {
-        let entry = until_interrupted(self.remote.submit(&ActionRequest {
-            action,
-            by: String::new(),
-            reason: reason.as_deref().map(masked_reason),
-            reviewed: None,
-        }))?;
+        let request = own_request(action, reason.as_deref());
+        let entry = until_interrupted(self.remote.submit(&request))?;
         if !entry.is_pending() || until == WaitUntil::Accepted {
             return Ok(entry);
         }

@@ -1,18 +1,16 @@
 //! `--stage` and `--all`: one action on several clusters.
 
 use clap::Args;
-use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::stage_named;
-use treekeeper_app::service::{Query, check_action, several};
+use treekeeper_app::service::{Query, check_action, own_request, several};
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
 use treekeeper_report::Line;
 use treekeeper_report::fleet::FleetReport;
 use treekeeper_report::fleet_action::FleetActionReport;
 use treekeeper_report::hint::Scope;
-use treekeeper_secrets::masked_reason;
 use treekeeper_status::outcome::exit::Exit;
-use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::action::Action;
 
 use super::action::ActionArgs;
 use super::client::show;
@@ -64,12 +62,7 @@ impl FleetActionArgs {
         check_action(&action)?;
         let stage = self.stage.as_deref();
         let waits = self.action.waits(&self.server)?;
-        let request = ActionRequest {
-            action,
-            by: actor(),
-            reason: self.action.why.reason.as_deref().map(masked_reason),
-            reviewed: None,
-        };
+        let request = own_request(action, self.action.why.reason.as_deref());
 
         let report = match self.server.daemon(global)? {
             Some(daemon) => block_on(async |cancel| {

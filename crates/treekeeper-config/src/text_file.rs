@@ -30,6 +30,17 @@ pub fn read_at_most(mut input: impl Read, bytes_max: usize) -> io::Result<Vec<u8
     Ok(bytes)
 }
 
+/// Returns all bytes of a file; `-` is `standard_input`.
+///
+/// # Errors
+/// See [`read_at_most`].
+pub fn read_argument(file: &Path, standard_input: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
+    if file == Path::new("-") {
+        return read_at_most(standard_input, bytes_max);
+    }
+    read_at_most(File::open(file)?, bytes_max)
+}
+
 /// Returns the error for a file beyond a size limit.
 pub fn too_large(bytes_max: usize) -> io::Error {
     let limit = match bytes_max % (1 << 20) {

@@ -1,13 +1,12 @@
 //! Takes, writes and reads snapshots: the live tree in a file with its secrets hashed, for plans without ZooKeeper.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
 use treekeeper_config::file_error::FileError;
 use treekeeper_config::private_file::{random_key, replace};
-use treekeeper_config::text_file::{read_at_most, too_large};
+use treekeeper_config::text_file::{read_argument, too_large};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
@@ -136,12 +135,7 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
             .with_code(Code::SNAPSHOT_FILE)
             .with_remedy(FileRemedy::TakeSnapshot)
     };
-    let read = if file == Path::new("-") {
-        read_at_most(standard_input, BYTES_MAX)
-    } else {
-        File::open(file).and_then(|opened| read_at_most(opened, BYTES_MAX))
-    };
-    let bytes = read.map_err(unreadable)?;
+    let bytes = read_argument(file, standard_input, BYTES_MAX).map_err(unreadable)?;
     let bytes = treekeeper_model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))
 }

@@ -1,13 +1,12 @@
 //! `set`: sets properties of a znode.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_app::authoring::edit::{set_raw, settable, setting};
 use treekeeper_app::inspect::resolve;
 use treekeeper_config::file_error::FileError;
-use treekeeper_config::text_file::read_at_most;
+use treekeeper_config::text_file::read_argument;
 use treekeeper_controller::znode_path::absolute;
 use treekeeper_model::Problem;
 use treekeeper_session::short_lived::on_session;
@@ -40,7 +39,9 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     if let Some(file) = &options.raw {
-        let data = read(file, settings.rules().layer_limits.node_data_bytes)?;
+        let bytes_max = settings.rules().layer_limits.node_data_bytes;
+        let data = read_argument(file, std::io::stdin().lock(), bytes_max)
+            .map_err(|error| FileError::reading(file, error))?;
         let path = block_on(on_session(&connection, async |session| {
             resolve(session, absolute(&options.path)?).await
         }))?;
@@ -62,14 +63,4 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
         settable(session, &options.path).await
     }))?;
     change(global, &settings, connection, path, changes, options.flags)
-}
-
-/// Reads the data of a znode, up to its limit.
-fn read(file: &Path, bytes_max: usize) -> Result<Vec<u8>, Problem> {
-    let read = if file == Path::new("-") {
-        read_at_most(std::io::stdin().lock(), bytes_max)
-    } else {
-        File::open(file).and_then(|file| read_at_most(file, bytes_max))
-    };
-    Ok(read.map_err(|error| FileError::reading(file, error))?)
 }

@@ -72,7 +72,7 @@ impl<'a> Commands<'a> {
             format!("git -C {}", word(self.directory))
         };
         let subject = format!("Adopt {}", added.map_or("the cluster", ZnodePath::as_str));
-        let mut commands = vec![format!("{git} commit -m {}", word(Path::new(&subject)))];
+        let mut commands = vec![format!("{git} commit -m {}", word(&subject))];
 
         let sync = self.command("sync");
         let layers = self.layer_options(settings, synced_layers);
@@ -88,7 +88,7 @@ impl<'a> Commands<'a> {
             .zip(clone.as_ref())
             .and_then(|(cluster, clone)| cluster.remote_in(clone));
         if let Some(remote) = recorded {
-            commands.push(format!("{git} push {} HEAD", word(Path::new(&remote.name))));
+            commands.push(format!("{git} push {} HEAD", word(&remote.name)));
         } else if let Some((remote, url)) = remote_of(&top) {
             // The URL makes the sync record the repository, so that the team's other clones can deploy too.
             commands.push(format!("{git} push {remote} HEAD"));
@@ -187,7 +187,7 @@ impl<'a> Commands<'a> {
             "{}{} --add {}",
             self.command("init"),
             path_options(&self.global.path),
-            word(Path::new(path))
+            word(path)
         );
         if self.directory == Path::new(".") {
             add
@@ -209,7 +209,7 @@ impl<'a> Commands<'a> {
         let export = format!(
             "{} --layout files --mount {} adopted/{place}",
             self.command("export"),
-            word(Path::new(path))
+            word(path)
         );
         match self.files_directory() {
             directory if directory == Path::new(".") => export,
@@ -221,23 +221,16 @@ impl<'a> Commands<'a> {
     fn command(&self, name: &str) -> String {
         let global = self.global;
         let mut command = format!("treekeeper {name}");
-        let config = global
-            .config
-            .iter()
-            .map(|file| file.canonicalize().unwrap_or_else(|_| file.clone()));
-        command.extend(config.map(|file| format!(" --config {}", word(&file))));
-        command.extend(
-            global
-                .zookeeper
-                .iter()
-                .map(|servers| format!(" --zookeeper {}", word(Path::new(servers)))),
-        );
-        command.extend(
-            global
-                .cluster
-                .iter()
-                .map(|cluster| format!(" --cluster {}", word(Path::new(cluster)))),
-        );
+        if let Some(file) = &global.config {
+            let file = file.canonicalize().unwrap_or_else(|_| file.clone());
+            command += &format!(" --config {}", word(file));
+        }
+        if let Some(servers) = &global.zookeeper {
+            command += &format!(" --zookeeper {}", word(servers));
+        }
+        if let Some(cluster) = &global.cluster {
+            command += &format!(" --cluster {}", word(cluster));
+        }
         command
     }
 }
@@ -245,14 +238,14 @@ impl<'a> Commands<'a> {
 fn path_options(layers: &[String]) -> String {
     layers
         .iter()
-        .map(|layer| format!(" --path {}", word(Path::new(layer))))
+        .map(|layer| format!(" --path {}", word(layer)))
         .collect()
 }
 
 /// Returns the name of the configured repository for `git push`; `None` if it is the clone itself.
 fn push_target(top: &Path, url: &str) -> Option<String> {
     if let Some(remote) = UserClone::open(top).ok().and_then(|clone| clone.remote_at(url)) {
-        return Some(word(Path::new(&remote.name)));
+        return Some(word(&remote.name));
     }
     if Path::new(url.trim_start_matches("file://"))
         .canonicalize()
@@ -267,7 +260,7 @@ fn push_target(top: &Path, url: &str) -> Option<String> {
 fn remote_of(top: &Path) -> Option<(String, String)> {
     match UserClone::open(top_of_clone(top)?).ok()?.remotes(None).as_slice() {
         [] => None,
-        [remote] => Some((word(Path::new(&remote.name)), public_url(&remote.url))),
+        [remote] => Some((word(&remote.name), public_url(&remote.url))),
         _ => Some(("REMOTE".to_owned(), "GIT_URL".to_owned())),
     }
 }
@@ -275,16 +268,16 @@ fn remote_of(top: &Path) -> Option<(String, String)> {
 /// Returns a URL as a shell word, without the token that an HTTP address can hold before its host or in its query.
 fn public_url(url: &str) -> String {
     let Some((scheme @ ("http" | "https"), rest)) = url.split_once("://") else {
-        return word(Path::new(url));
+        return word(url);
     };
     let place = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
     let place = place.split_once('?').map_or(place, |(place, _)| place);
-    word(Path::new(&format!("{scheme}://{place}")))
+    word(format!("{scheme}://{place}"))
 }
 
 /// Quotes a path as one shell word.
-fn word(text: &Path) -> String {
-    let text = text.to_string_lossy();
+fn word(text: impl AsRef<Path>) -> String {
+    let text = text.as_ref().to_string_lossy();
     if text
         .chars()
         .all(|it| it.is_ascii_alphanumeric() || "/._-:,@".contains(it))

@@ -122,7 +122,7 @@ impl ClusterService {
     }
 
     pub(super) fn in_fleet(self, settings: &Settings, fleet: Arc<dyn FleetFacts>) -> ClusterService {
-        let gates = settings.has_section().then(|| FleetGates {
+        let gates = settings.section().is_some().then(|| FleetGates {
             cluster: settings.cluster_name(),
             stage: settings.stage().map(|stage| stage.name.clone()),
             fleet,

@@ -39,9 +39,9 @@ const NOTE_MAX: Duration = Duration::from_secs(1);
 pub struct FleetAction {
     /// The id of the action in the audit log of each cluster.
     pub id: String,
-    request: ActionRequest,
+    pub request: ActionRequest,
     /// The request for each cluster.
-    targets: BTreeMap<String, ActionRequest>,
+    pub targets: BTreeMap<String, ActionRequest>,
     report: Mutex<FleetActionReport>,
 }
 
@@ -99,16 +99,6 @@ impl FleetAction {
             targets,
             report: Mutex::new(report),
         }
-    }
-
-    /// Returns the request for a cluster, if the action targets it.
-    pub fn request_for(&self, cluster: &str) -> Option<&ActionRequest> {
-        self.targets.get(cluster)
-    }
-
-    /// Returns the request of the action.
-    pub fn request(&self) -> &ActionRequest {
-        &self.request
     }
 
     /// Returns the report; the outcome of a cluster that has not answered yet is unknown.

@@ -77,7 +77,7 @@ impl FleetSettings {
             .map(|it| format!("{:?}", it.config.notify))
             .collect();
         let member = |(cluster, audience): (&Settings, &String)| Member {
-            has_section: cluster.has_section(),
+            has_section: cluster.section().is_some(),
             audience: audiences.iter().position(|it| it == audience).unwrap_or_default(),
             name: cluster.cluster_name(),
             stage: self.stages.iter().position(|stage| is_in(cluster, stage)),

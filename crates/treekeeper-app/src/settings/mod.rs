@@ -155,11 +155,6 @@ impl Settings {
         self.section.as_deref()
     }
 
-    /// Returns whether the cluster has a `[clusters.NAME]` section.
-    pub(crate) fn has_section(&self) -> bool {
-        self.section.is_some()
-    }
-
     /// Returns the stage of the cluster, if it is in one.
     pub fn stage(&self) -> Option<&Stage> {
         self.stage.as_ref()

@@ -41,7 +41,7 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
                 last_status = sentence;
             }
 
-            let oldest = published.iter().map(|it| it.borrow().beat()).min();
+            let oldest = published.iter().map(|it| it.borrow().beat).min();
             if std::mem::replace(&mut beat, oldest) != oldest {
                 service_manager::alive();
             }

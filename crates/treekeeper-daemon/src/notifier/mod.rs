@@ -111,7 +111,7 @@ impl Notifier {
     fn new(handle: Handle, settings: NotifierSettings) -> Notifier {
         let recipients = settings.recipients.clone();
         let names = recipients.iter().map(|recipient| recipient.sink.name.as_str());
-        handle.measures().configured(names);
+        handle.measures.configured(names);
 
         let state = |recipient| RecipientState {
             recipient,
@@ -325,7 +325,7 @@ impl Notifier {
                 );
                 tracing::warn!(target: NOTE, "{text}");
                 self.handle.note(Activity::new(ActivityKind::Notification, text));
-                self.handle.measures().disabled(name);
+                self.handle.measures.disabled(name);
                 "disabled"
             }
             DeliveryOutcome::TemporaryFailure | DeliveryOutcome::SinkUnavailable => {
@@ -335,7 +335,7 @@ impl Notifier {
                 "retried"
             }
         };
-        self.handle.measures().notified(name, outcome);
+        self.handle.measures.notified(name, outcome);
 
         // The next update of the outbox removes the messages that need no retry.
         if matches!(

@@ -171,7 +171,7 @@ impl RequestContext {
                 .map(|problem| problem.message().to_owned());
             let shown = warnings(&request, &facts)
                 .into_iter()
-                .map(|warning| self.fleet.concealed(&warning));
+                .map(|warning| self.fleet.hidden().phrase(&warning));
             plan.warnings = shown.map(String::from).collect();
         }
         Ok((commit, plan))

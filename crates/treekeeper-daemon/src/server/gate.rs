@@ -480,7 +480,7 @@ impl RequestContext {
                     .fleet
                     .clusters
                     .iter()
-                    .any(|it| it.handle.is_logged_out(&login.id))
+                    .any(|it| it.handle.logouts.contains(&login.id))
             })
             .collect()
     }

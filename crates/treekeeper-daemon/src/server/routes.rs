@@ -191,13 +191,13 @@ async fn measured(context: Context) -> Response {
     let measured = MetricSources {
         stages: (&facts, &backlogs),
         clusters: clusters
-            .map(|it| (&it.name[..], it.handle.snapshot(), it.handle.measures()))
+            .map(|it| (&it.name[..], it.handle.snapshot(), &it.handle.measures))
             .collect(),
         is_fleet,
         git: if is_fleet {
             &context.fleet.git
         } else {
-            &context.handle.measures().git
+            &context.handle.measures.git
         },
         hooks: &context.hooks,
         requests: &context.answered,

@@ -352,9 +352,9 @@ impl Fleet {
             // Reachable clusters go first, so that an outage does not delay them.
             clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
             // An action that takes the cluster lock is queued for each leader; the others run here.
-            if running.request().action.takes_lock() {
+            if running.request.action.takes_lock() {
                 let queue = async |cluster: &Cluster| {
-                    if let Some(request) = running.request_for(&cluster.name) {
+                    if let Some(request) = running.targets.get(&cluster.name) {
                         let submitted = cluster.handle.submit_as(&running.id, request.clone()).await;
                         running.note(&cluster.name, submitted.entry);
                     }
@@ -386,7 +386,7 @@ impl Fleet {
         let shown = async {
             let _ = done.await;
             // Read the resumed clusters again, so that the next page does not show them as stopped.
-            if matches!(action.request().action, Action::Resume(_)) {
+            if matches!(action.request.action, Action::Resume(_)) {
                 self.refresh_stopped().await;
             }
         };

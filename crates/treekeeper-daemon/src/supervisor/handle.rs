@@ -50,7 +50,7 @@ pub struct Snapshot {
     /// When the next scheduled task is due; `None` while a task runs.
     pub(super) idle_until: Option<Instant>,
     #[default(Instant::now())]
-    pub(super) beat: Instant,
+    pub(crate) beat: Instant,
 }
 
 /// Counters of the daemon's work since it started.
@@ -92,11 +92,6 @@ impl Snapshot {
         let left = |until: Instant| until.saturating_duration_since(Instant::now());
         self.idle_until.map(left).unwrap_or_default()
     }
-
-    /// Returns the time of the daemon's last heartbeat.
-    pub(crate) fn beat(&self) -> Instant {
-        self.beat
-    }
 }
 
 /// The daemon, as the HTTP server sees it.
@@ -107,8 +102,8 @@ pub struct Handle {
     pub(super) journal: Arc<Journal>,
     pub(super) requests: mpsc::Sender<PendingAction>,
     pub(super) settings: watch::Sender<Settings>,
-    pub(super) measures: DaemonMetrics,
-    pub(super) logouts: Logouts,
+    pub(crate) measures: DaemonMetrics,
+    pub(crate) logouts: Logouts,
     pub(super) disclosure: Disclosure,
     pub(super) hidden: HiddenNames,
 }
@@ -126,11 +121,6 @@ impl Handle {
     /// Signals that the branch may have moved; never blocks.
     pub fn hook(&self) {
         self.controls.hooks.set(());
-    }
-
-    /// Returns whether a login was ended, here or on another replica.
-    pub(crate) fn is_logged_out(&self, id: &str) -> bool {
-        self.logouts.contains(id)
     }
 
     /// Ends a login, and waits at most 4 s for ZooKeeper to share that with the other replicas.
@@ -251,11 +241,6 @@ impl Handle {
     /// Returns a receiver of the times at which each topic last changed.
     pub fn changes(&self) -> Receiver<Changes> {
         self.journal.changes()
-    }
-
-    /// Returns the daemon's metrics.
-    pub(crate) fn measures(&self) -> &DaemonMetrics {
-        &self.measures
     }
 
     /// Returns whether the daemon has had a recent heartbeat.

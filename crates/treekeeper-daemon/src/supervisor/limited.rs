@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::Phrase;
 use treekeeper_promotion::{Backlog, HiddenNames};
 
 use super::fleet::{Cluster, Fleet};
@@ -55,11 +54,6 @@ impl Fleet {
     pub fn hidden(&self) -> &HiddenNames {
         // All clusters hide the same names.
         &self.clusters[0].handle.hidden
-    }
-
-    /// Returns a message without the names that this view hides.
-    pub(crate) fn concealed(&self, message: &Phrase) -> Phrase {
-        self.hidden().phrase(message)
     }
 
     /// Returns the backlog of each stage of this view, by its name.

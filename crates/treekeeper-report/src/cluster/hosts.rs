@@ -56,7 +56,7 @@ pub struct HostRow {
     pub drained: Option<String>,
     /// Since when the host is missing, as the end of a sentence; empty if it is online.
     #[serde(skip)]
-    absence: Phrase,
+    pub absence: Phrase,
 }
 
 /// The progress of a rollout with canaries.
@@ -196,11 +196,6 @@ impl HostRow {
                 .map(|drained| safe(&format!("by {} at {}", drained.by, drained.at))),
             absence: Phrase::default(),
         }
-    }
-
-    /// Returns since when the host is missing, as the end of a sentence; empty if it is online.
-    pub fn absence(&self) -> &Phrase {
-        &self.absence
     }
 
     /// Returns by how many commits the host is behind, as a phrase that follows its state.

@@ -99,7 +99,7 @@ struct Row {
 impl Row {
     /// Returns the table row of a host. A failed deploy is shown in preference to a failed repair.
     fn new(host: &HostRow, last_seen: Option<&Timestamp>) -> Row {
-        let absence = (host.state == HostState::Missing).then(|| since(host.absence(), last_seen));
+        let absence = (host.state == HostState::Missing).then(|| since(&host.absence, last_seen));
         let drained = host.drained.as_ref().map(|drained| format!("drained {drained}"));
         let details: Vec<Phrase> = host
             .distance()

@@ -366,7 +366,7 @@ async fn all_warnings(draft: &Draft, previews: &[Preview]) -> Vec<Phrase> {
         );
     }
     all.iter()
-        .map(|warning| draft.context.fleet.concealed(warning))
+        .map(|warning| draft.context.fleet.hidden().phrase(warning))
         .collect()
 }
 

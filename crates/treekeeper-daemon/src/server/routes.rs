@@ -28,6 +28,20 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         (path.as_str(), policy, methods.layer(Extension((*form, *place))))
     });
 
+    let dashboard = [
+        ("/", get(pages::fleet::front)),
+        ("/fleet", get(pages::fleet::fleet)),
+        ("/fleet/commit", get(pages::fleet_commit::page)),
+        ("/plan", get(pages::plan::plan)),
+        ("/drift", get(pages::plan::drift)),
+        ("/tree", get(pages::tree::tree)),
+        ("/hosts", get(pages::hosts::hosts)),
+        ("/history", get(pages::history::history)),
+        ("/history/{number}", get(pages::history::deployment)),
+        ("/activity", get(pages::activity::activity)),
+    ];
+    let dashboard = dashboard.map(|(path, methods)| (path, AccessPolicy::Readers, methods));
+
     let others = vec![
         ("/livez", AccessPolicy::Everybody, get(live)),
         ("/readyz", AccessPolicy::Everybody, get(ready)),
@@ -42,34 +56,21 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         ("/login/oidc", AccessPolicy::SigningOn, get(sign_on::begin)),
         ("/login/callback", AccessPolicy::SigningOn, get(sign_on::callback)),
         ("/logout", AccessPolicy::Anonymous, post(login::end)),
-        ("/", AccessPolicy::Readers, get(pages::fleet::front)),
-        ("/fleet", AccessPolicy::Readers, get(pages::fleet::fleet)),
-        (
-            "/fleet/commit",
-            AccessPolicy::Readers,
-            get(pages::fleet_commit::page),
-        ),
         (
             "/refresh",
             AccessPolicy::Form(Role::Viewer),
             post(pages::refresh::submit),
         ),
-        ("/plan", AccessPolicy::Readers, get(pages::plan::plan)),
-        ("/drift", AccessPolicy::Readers, get(pages::plan::drift)),
-        ("/tree", AccessPolicy::Readers, get(pages::tree::tree)),
-        ("/hosts", AccessPolicy::Readers, get(pages::hosts::hosts)),
-        ("/history", AccessPolicy::Readers, get(pages::history::history)),
-        (
-            "/history/{number}",
-            AccessPolicy::Readers,
-            get(pages::history::deployment),
-        ),
-        ("/activity", AccessPolicy::Readers, get(pages::activity::activity)),
     ];
 
     let api = operations::entries()
         .map(|(operation, methods)| (operation.path, AccessPolicy::May(operation.role), methods));
-    others.into_iter().chain(api).chain(forms).collect()
+    others
+        .into_iter()
+        .chain(dashboard)
+        .chain(api)
+        .chain(forms)
+        .collect()
 }
 
 /// Returns all routes behind their gates.

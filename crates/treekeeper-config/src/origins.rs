@@ -146,21 +146,26 @@ fn value(
             (toml::Value::String(value), flag)
         });
     // A flag takes precedence over the environment and the files, which `elsewhere` searches.
-    let (value, source) = match flag.or_else(|| elsewhere(key, layers)) {
+    let (mut value, source) = match flag.or_else(|| elsewhere(key, layers)) {
         Some((value, source)) => (Some(value), source),
         None => (key.default.clone(), Origin::Default),
     };
 
-    let value =
-        value.map(|value| without_argument_secrets(key.key.rsplit('.').next().unwrap_or_default(), value));
+    if let Some(value) = &mut value {
+        if key.key == "acl.principals" {
+            mask_hashes(value);
+        }
+        mask_argument_secrets(key.name(), value);
+        match key.key.as_str() {
+            "git.url" => mask_password(value),
+            "notify" | "commit_status.url" | "health.url" => mask_url_secrets(value),
+            "clusters" => mask_cluster_secrets(value),
+            _ => {}
+        }
+    }
     ValueReport {
         key: &key.key,
-        value: match key.key.as_str() {
-            "git.url" => value.as_ref().map(without_password),
-            "notify" | "commit_status.url" | "health.url" => value.map(without_url_secrets),
-            "clusters" => value.map(without_cluster_secrets),
-            _ => value,
-        },
+        value,
         otherwise: &key.otherwise,
         source,
     }
@@ -181,104 +186,74 @@ fn elsewhere(key: &KeyEntry, layers: &[Layer]) -> Option<(toml::Value, Origin)> 
             Source::File(path) => Origin::File(path.clone()),
             Source::Environment => Origin::Environment(environment::set(key)?.0),
         };
-        let is_principals = key.key == "acl.principals";
-        Some((
-            if is_principals {
-                without_hashes(value.clone())
-            } else {
-                value.clone()
-            },
-            origin,
-        ))
+        Some((value.clone(), origin))
     })
 }
 
 /// Masks the secrets in the arguments of every command in the value of a key.
-fn without_argument_secrets(key: &str, value: toml::Value) -> toml::Value {
+fn mask_argument_secrets(key: &str, value: &mut toml::Value) {
+    let is_command = ["run", "command", "deploy", "after", "check", "reload"].contains(&key);
     match value {
-        toml::Value::String(word)
-            if ["run", "command", "deploy", "after", "check", "reload"].contains(&key) =>
-        {
-            masked_text(&word).into()
-        }
-        toml::Value::Array(all) => toml::Value::Array(
-            all.into_iter()
-                .map(|it| without_argument_secrets(key, it))
-                .collect(),
-        ),
-        toml::Value::Table(table) => {
-            let shown = |(key, value): (String, _)| (key.clone(), without_argument_secrets(&key, value));
-            toml::Value::Table(table.into_iter().map(shown).collect())
-        }
-        other => other,
+        toml::Value::String(word) if is_command => *word = masked_text(word),
+        toml::Value::Array(all) => all.iter_mut().for_each(|it| mask_argument_secrets(key, it)),
+        toml::Value::Table(all) => all
+            .iter_mut()
+            .for_each(|(key, it)| mask_argument_secrets(key, it)),
+        _ => {}
     }
 }
 
 /// Masks the hash, or the password, of each digest among principals.
-fn without_hashes(value: toml::Value) -> toml::Value {
+fn mask_hashes(value: &mut toml::Value) {
     match value {
-        toml::Value::String(text) => match text.strip_prefix("digest:") {
-            Some(id) => format!("digest:{}:{MASK}", id.split_once(':').unwrap_or_default().0).into(),
-            None => text.into(),
-        },
-        toml::Value::Array(all) => toml::Value::Array(all.into_iter().map(without_hashes).collect()),
-        toml::Value::Table(all) => toml::Value::Table(
-            all.into_iter()
-                .map(|(key, it)| (key, without_hashes(it)))
-                .collect(),
-        ),
-        other => other,
+        toml::Value::String(text) => {
+            if let Some(id) = text.strip_prefix("digest:") {
+                *text = format!("digest:{}:{MASK}", id.split_once(':').unwrap_or_default().0);
+            }
+        }
+        toml::Value::Array(all) => all.iter_mut().for_each(mask_hashes),
+        toml::Value::Table(all) => all.iter_mut().for_each(|(_, it)| mask_hashes(it)),
+        _ => {}
     }
 }
 
 /// Masks the secrets in the URL of a recipient.
-fn without_url_secrets(value: toml::Value) -> toml::Value {
+fn mask_url_secrets(value: &mut toml::Value) {
     match value {
-        toml::Value::String(text) => masked_text(&text).into(),
-        toml::Value::Array(all) => all
-            .into_iter()
-            .map(without_url_secrets)
-            .collect::<Vec<_>>()
-            .into(),
+        toml::Value::String(text) => *text = masked_text(text),
+        toml::Value::Array(all) => all.iter_mut().for_each(mask_url_secrets),
         toml::Value::Table(table) => {
-            let shown = |(key, value)| {
-                if key == "url" {
-                    (key, without_url_secrets(value))
-                } else {
-                    (key, value)
-                }
-            };
-            toml::Value::Table(table.into_iter().map(shown).collect())
+            if let Some(url) = table.get_mut("url") {
+                mask_url_secrets(url);
+            }
         }
-        other => other,
+        _ => {}
     }
 }
 
 /// Masks the same secrets in the clusters' sections as in the shared keys.
-fn without_cluster_secrets(value: toml::Value) -> toml::Value {
+fn mask_cluster_secrets(value: &mut toml::Value) {
     let toml::Value::Table(table) = value else {
-        return value;
+        return;
     };
-    let shown = |(key, mut value): (String, toml::Value)| {
+    for (key, value) in table.iter_mut() {
         if key == "git"
             && let Some(url) = value.get_mut("url")
         {
-            *url = without_password(url);
+            mask_password(url);
         }
-        let value = match &key[..] {
-            "principals" => without_hashes(value),
-            "notify" | "url" => without_url_secrets(value),
-            _ => without_cluster_secrets(value),
-        };
-        (key, value)
-    };
-    toml::Value::Table(table.into_iter().map(shown).collect())
+        match key.as_str() {
+            "principals" => mask_hashes(value),
+            "notify" | "url" => mask_url_secrets(value),
+            _ => mask_cluster_secrets(value),
+        }
+    }
 }
 
-fn without_password(value: &toml::Value) -> toml::Value {
+fn mask_password(value: &mut toml::Value) {
     let shown = match GitUrl::parse(value.as_str().unwrap_or_default()) {
         Ok(url) => url.to_string(),
         Err(_) => "(hidden: not an allowed git URL)".to_owned(),
     };
-    toml::Value::String(shown)
+    *value = toml::Value::String(shown);
 }

@@ -15,6 +15,7 @@ use treekeeper_secrets::{MASK, masked_text};
 use super::catalogue::{KeyEntry, keys, sections};
 use super::clusters::Sources;
 use super::overrides::Overrides;
+use super::overrides::flag_of;
 use super::{Layer, Source, environment, files};
 
 /// The complete configuration.
@@ -83,14 +84,11 @@ impl Serialize for Origin {
     }
 }
 
-/// Returns every key; `flag_of` returns the flag that sets a key.
+/// Returns every key.
 ///
 /// # Errors
 /// Files that cannot be read or used.
-pub fn report(
-    overrides: &Overrides,
-    flag_of: impl Fn(&str) -> &'static str,
-) -> Result<ConfigReport, Problem> {
+pub fn report(overrides: &Overrides) -> Result<ConfigReport, Problem> {
     let sources = Sources::read(overrides)?;
     let selected = overrides
         .cluster
@@ -121,7 +119,7 @@ pub fn report(
         } else {
             &layers
         };
-        value(key, overrides, &flag_of, layers)
+        value(key, overrides, layers)
     };
 
     Ok(ConfigReport {
@@ -132,12 +130,7 @@ pub fn report(
 }
 
 /// Returns the effective value of a key, without secrets, and where it was set.
-fn value(
-    key: &'static KeyEntry,
-    overrides: &Overrides,
-    flag_of: &impl Fn(&str) -> &'static str,
-    layers: &[Layer],
-) -> ValueReport {
+fn value(key: &'static KeyEntry, overrides: &Overrides, layers: &[Layer]) -> ValueReport {
     let flag = overrides
         .keys()
         .find(|(name, _)| *name == key.key)

@@ -91,3 +91,17 @@ impl Overrides {
         keys.into_iter().filter_map(|(key, value)| Some((key, value?)))
     }
 }
+
+/// Returns the option that sets a configuration key.
+pub(super) fn flag_of(key: &str) -> &'static str {
+    match key {
+        "zookeeper" => "--zookeeper",
+        "git.url" => "--url",
+        "git.branch" => "--branch",
+        "git.path" => "--path",
+        "git.mirror" => "--tree-directory",
+        "overlay" => "--overlay",
+        "lock" => "--lock",
+        _ => "",
+    }
+}

@@ -205,17 +205,3 @@ impl Global {
         self.cluster.as_deref().filter(|name| !name.is_empty())
     }
 }
-
-/// Returns the option that sets a configuration key.
-pub fn flag_of(key: &str) -> &'static str {
-    match key {
-        "zookeeper" => "--zookeeper",
-        "git.url" => "--url",
-        "git.branch" => "--branch",
-        "git.path" => "--path",
-        "git.mirror" => "--tree-directory",
-        "overlay" => "--overlay",
-        "lock" => "--lock",
-        _ => "",
-    }
-}

@@ -12,7 +12,7 @@ use treekeeper_config::{self as config, ConfigReport, Origin, ValueReport};
 use treekeeper_model::{Problem, printable};
 use treekeeper_status::outcome::exit::Exit;
 
-use crate::cli::global::{Global, flag_of};
+use crate::cli::global::Global;
 use crate::cli::reply::{self, print_ok, print_script};
 use crate::cli::stdout::{print_json, print_text};
 use crate::cli::{config_pages, say};
@@ -120,7 +120,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
 
 /// Prints every key.
 fn show(global: &Global) -> Result<Exit, Problem> {
-    let report = config::report(&global.overrides(), flag_of)?;
+    let report = config::report(&global.overrides())?;
     if global.json {
         print_ok(&report)?
     } else {

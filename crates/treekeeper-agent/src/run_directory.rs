@@ -14,7 +14,7 @@ use treekeeper_config::private_file::{replace, replace_with_mode};
 use treekeeper_convergence::monitor::Status;
 use treekeeper_convergence::restore::SeenWrites;
 use treekeeper_convergence::{Convergence, WAITING, status_word};
-use treekeeper_model::{Problem, Value, json_value, write_json};
+use treekeeper_model::{Problem, Value, json_value};
 use treekeeper_process::system::boot_id;
 use treekeeper_session::SessionKey;
 
@@ -135,8 +135,7 @@ impl RunDirectory {
     /// # Errors
     /// A full disk, a directory that can't be written to.
     pub fn write_version(&self, version: &Value) -> Result<(), Problem> {
-        let mut json = Vec::new();
-        write_json(version, &mut json);
+        let mut json = version.to_json();
         json.push(b'\n');
         self.replace("host_version", &json)
     }

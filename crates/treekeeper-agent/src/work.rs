@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 use treekeeper_convergence::Failed;
-use treekeeper_model::{ClusterVersion, Value, write_json};
+use treekeeper_model::{ClusterVersion, Value};
 
 use super::command::{self, CommandSpec, GRACE};
 use super::files::{self, Rendered};
@@ -84,11 +84,7 @@ impl Agent {
     }
 
     fn assignment(&self, version: &Value, previous: Option<&Value>) -> Vec<u8> {
-        let json = |value: &Value| {
-            let mut text = Vec::new();
-            write_json(value, &mut text);
-            serde_json::from_slice(&text).unwrap_or_default()
-        };
+        let json = |value: &Value| serde_json::from_slice(&value.to_json()).unwrap_or_default();
         let assignment = DeployInput {
             version: json(version),
             previous: previous.map(json).unwrap_or_default(),

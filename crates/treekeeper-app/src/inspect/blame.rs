@@ -400,7 +400,7 @@ fn of_mount(
 ) -> Result<BlameReport, Problem> {
     let path = &input.path;
     let (file, line, blamed) = place_in_mount(path, desired, mount, rules, revision, repository)?;
-    let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
+    let data = desired.data_at(path);
     let live = input.live_properties();
     let place = PlaceReport {
         file,

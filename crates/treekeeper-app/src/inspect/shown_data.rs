@@ -142,6 +142,6 @@ pub(super) fn versions_at<'a>(
     desired: Option<&'a DesiredTree>,
 ) -> Vec<&'a [u8]> {
     let in_live = live.find(path).map(|id| &live.content(id).data[..]);
-    let in_git = desired.and_then(|it| Some(&it.tree.content(it.tree.find(path)?).data[..]));
+    let in_git = desired.and_then(|it| Some(&it.data_at(path)?[..]));
     in_live.into_iter().chain(in_git).collect()
 }

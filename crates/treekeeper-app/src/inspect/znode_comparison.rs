@@ -33,16 +33,11 @@ impl<'a> ZnodeComparison<'a> {
         secret_names: &'a SecretNames,
     ) -> ZnodeComparison<'a> {
         let path = &input.path;
-        let data_at = |path: &ZnodePath| {
-            desired
-                .tree
-                .find(path)
-                .map(|id| &desired.tree.content(id).data[..])
-        };
+        let data = desired.data_at(path).map(|data| &data[..]);
         let live_data = live.as_ref().and_then(|live| encode(live).ok());
-        let versions: Vec<&[u8]> = data_at(path).into_iter().chain(live_data.as_deref()).collect();
+        let versions: Vec<&[u8]> = data.into_iter().chain(live_data.as_deref()).collect();
         let secrets = Secrets::Masked(secret_names).at(path, &versions);
-        let mut defined = data_at(path).map(|data| decode(data).into_properties());
+        let mut defined = data.map(|data| decode(data).into_properties());
         for key in desired
             .ownership
             .keys_at(path)

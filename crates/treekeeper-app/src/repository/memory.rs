@@ -207,15 +207,11 @@ impl GenerationRecord {
     }
 
     fn restores_file(&self) -> PathBuf {
-        let mut file = self.file.clone();
-        file.as_mut_os_string().push(".restores.json");
-        file
+        self.file.with_added_extension("restores.json")
     }
 
     fn daemon_file(&self) -> PathBuf {
-        let mut file = self.file.clone();
-        file.as_mut_os_string().push(".daemon.json");
-        file
+        self.file.with_added_extension("daemon.json")
     }
 }
 

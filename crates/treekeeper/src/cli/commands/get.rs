@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::inspect::{data, properties};
 use treekeeper_controller::znode_path::absolute;
-use treekeeper_model::{Problem, write_json};
+use treekeeper_model::Problem;
 use treekeeper_report::reply::Reply;
 use treekeeper_session::short_lived::on_session;
 use treekeeper_status::outcome::exit::Exit;
@@ -55,8 +55,7 @@ pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
         properties(session, path, options.key.as_deref()).await
     }))?;
 
-    let mut json = Vec::new();
-    write_json(&value, &mut json);
+    let mut json = value.to_json();
     if global.json {
         let target = GetTarget {
             path: &options.path,

@@ -1,7 +1,6 @@
 //! Reads the deployment history, and the changes of one deployment.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use treekeeper_controller::store::{follow_ups, records, status};
@@ -9,14 +8,15 @@ use treekeeper_model::backup::PartName;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind, has_failed_on_hosts};
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{DesiredTree, Problem, RecordFault, Revision, SecretPaths, printable};
+use treekeeper_model::{Problem, RecordFault, Revision, SecretPaths, printable};
 use treekeeper_plan::{Change, Plan, between};
 use treekeeper_promotion::{CommitChange, FailedChange, VerdictState};
 use treekeeper_report::history::{HistoryReport, IncludedCommit, KnownDeployment, SavedZnode};
 use treekeeper_session::{self as zk, Session, ZkError};
 use treekeeper_sources::Rules;
-use treekeeper_sync::operation::{Depth, KnownCommits};
+use treekeeper_sync::operation::Depth;
 
+use super::trees::TreeReader;
 use crate::repository::Repository;
 
 /// The shortest abbreviation of a commit id that git accepts.
@@ -317,19 +317,13 @@ impl CommitRecords {
     ) -> Result<Plan, Problem> {
         let deployed = |commit: &Revision| {
             let (repository, rules) = repository.as_deployed(commit.as_str(), &self.history, rules);
-            tree(commit, &repository, &Arc::new(rules))
+            TreeReader::new(&repository, &rules).tree(commit)?.ok_or_else(|| {
+                Problem::error(format!("the tree files of {commit:.12} have errors"))
+                    .with_remedy(Inspect::Files(format!("{commit:.12}")))
+            })
         };
         let after = deployed(commit)?;
         let before = before.map(deployed).transpose()?;
         Ok(between(before, &after, self.secret.clone()))
     }
-}
-
-fn tree(commit: &Revision, repository: &Repository, rules: &Arc<Rules>) -> Result<DesiredTree, Problem> {
-    let mut source = repository.source(Some(commit.as_str())).with_quick_fetch();
-    source.fetch(&KnownCommits::default())?;
-    source.tree_in_mirror(commit, rules)?.ok_or_else(|| {
-        Problem::error(format!("the tree files of {commit:.12} have errors"))
-            .with_remedy(Inspect::Files(format!("{commit:.12}")))
-    })
 }

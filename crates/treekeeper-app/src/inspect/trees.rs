@@ -57,7 +57,7 @@ impl TreeReader {
             source.fetch(&KnownCommits::default())?;
             let files = source
                 .read_desired(&new, &self.rules, &Progress::default())?
-                .map_err(|_| Problem::error("the commit's files have errors"))?;
+                .map_err(|_| invalid_files())?;
 
             let cluster = ClusterFiles::new(&mut source, &files.names, &files.mounts)?;
             let changes = cluster.changes(&mut source, [&old, &new], &self.rules)?;
@@ -87,9 +87,7 @@ impl TreeReader {
     /// The commit itself cannot be read.
     pub async fn written(self, commit: Revision, before: Option<Revision>) -> Result<Written, Problem> {
         let read = move || {
-            let after = self
-                .tree(&commit)?
-                .ok_or_else(|| Problem::error("the commit's files have errors"))?;
+            let after = self.tree(&commit)?.ok_or_else(invalid_files)?;
             let before = before.and_then(|before| self.tree(&before).ok()?);
             Ok(Written::between(commit, before, &after))
         };
@@ -197,18 +195,20 @@ impl TreeReader {
             let mirrored = self.repository.source(None).tree_in_mirror(&commit, &self.rules);
             let tree = match mirrored {
                 Ok(Some(tree)) => tree,
-                _ => self
-                    .tree(&commit)?
-                    .ok_or_else(|| Problem::error("the commit's files have errors"))?,
+                _ => self.tree(&commit)?.ok_or_else(invalid_files)?,
             };
             Ok(tree.ownership)
         })
         .await
     }
 
-    fn tree(&self, commit: &Revision) -> Result<Option<DesiredTree>, Problem> {
+    pub(super) fn tree(&self, commit: &Revision) -> Result<Option<DesiredTree>, Problem> {
         let mut source = self.repository.source(Some(commit.as_str())).with_quick_fetch();
         source.fetch(&KnownCommits::default())?;
         Ok(source.tree_in_mirror(commit, &self.rules)?)
     }
+}
+
+fn invalid_files() -> Problem {
+    Problem::error("the commit's files have errors")
 }

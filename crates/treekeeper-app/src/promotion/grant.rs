@@ -48,10 +48,7 @@ impl UnresolvedCommitRequest<'_> {
     /// # Errors
     /// Fails if there are no stages, or the stage or commit is unknown.
     pub fn resolved(self, facts: &Facts, by: &str, reason: Option<&str>) -> Result<CommitRequest, Problem> {
-        let stage = self
-            .stage
-            .map(|name| stage_named(&facts.stages, name))
-            .transpose()?;
+        let stage = optional_stage(&facts.stages, self.stage)?;
         check_stages(&facts.stages)?;
         Ok(CommitRequest {
             action: self.action,
@@ -115,6 +112,14 @@ pub fn stage_named(stages: &[Stage], name: &str) -> Result<usize, Problem> {
         return Err(problem);
     }
     Err(problem.with_hint(format!("the stages are {}", listed(&names, 10))))
+}
+
+/// Returns the index of a stage, if one is named.
+///
+/// # Errors
+/// See [`stage_named`].
+pub fn optional_stage(stages: &[Stage], name: Option<&str>) -> Result<Option<usize>, Problem> {
+    name.map(|name| stage_named(stages, name)).transpose()
 }
 
 /// Returns the commit of the branch with this id. Names are not accepted, since they can move after the review.

@@ -10,15 +10,12 @@ use treekeeper_report::{Line, interventions};
 use treekeeper_sync::action::CommitBody;
 
 use super::{ActionResult, ClusterService, Run};
-use crate::promotion::grant::{check_commit_id, stage_named};
+use crate::promotion::grant::{check_commit_id, optional_stage};
 
 impl ClusterService {
     /// Gives a failed commit another chance, or admits a commit that the failure of another one holds back.
     pub(super) async fn retry(&self, body: &CommitBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
-        body.stage
-            .as_deref()
-            .map(|stage| stage_named(&[], stage))
-            .transpose()?;
+        optional_stage(&[], body.stage.as_deref())?;
         check_commit_id(&body.commit)?;
         let refused = |why: &str| {
             Problem::refused(format!("cannot retry {:.12}: {why}", body.commit))

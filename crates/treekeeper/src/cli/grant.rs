@@ -5,7 +5,7 @@ use std::io::{IsTerminal, stderr, stdin, stdout};
 use clap::Args;
 use treekeeper_app::actor::actor;
 use treekeeper_app::promotion::grant::{
-    UnresolvedCommitRequest, check_reason, check_stages, refusal, reindex_note, ruling, stage_named,
+    UnresolvedCommitRequest, check_reason, check_stages, optional_stage, refusal, reindex_note, ruling,
     store_decision, warnings,
 };
 use treekeeper_app::service::{SyncPreview, fleet};
@@ -235,10 +235,7 @@ fn surveyed(
     reason: Option<&str>,
 ) -> Result<(CommitRequest, Facts), Problem> {
     let requested = requested(action);
-    let stage = requested
-        .stage
-        .map(|name| stage_named(&settings.stages, name))
-        .transpose()?;
+    let stage = optional_stage(&settings.stages, requested.stage)?;
     check_stages(&settings.stages)?;
     // Every action except an approval also concerns the later stages.
     let last = if requested.action == CommitAction::Approve {

@@ -1,7 +1,7 @@
 //! `--stage` and `--all`: one action on several clusters.
 
 use clap::Args;
-use treekeeper_app::promotion::grant::stage_named;
+use treekeeper_app::promotion::grant::optional_stage;
 use treekeeper_app::service::{Query, check_action, own_request, several};
 use treekeeper_model::Problem;
 use treekeeper_model::problem::Kind;
@@ -74,9 +74,7 @@ impl FleetActionArgs {
             })?,
             None => {
                 let settings = global.fleet()?;
-                let stage = stage
-                    .map(|name| stage_named(&settings.stages, name))
-                    .transpose()?;
+                let stage = optional_stage(&settings.stages, stage)?;
                 block_on(async |cancel| several::run(&settings, stage, request, &cancel).await)?
             }
         };
@@ -144,11 +142,7 @@ impl FleetActionArgs {
     fn names(&self, global: &Global) -> Result<Vec<String>, Problem> {
         let Some(daemon) = self.server.daemon(global)? else {
             let settings = global.fleet()?;
-            let stage = self
-                .stage
-                .as_ref()
-                .map(|name| stage_named(&settings.stages, name))
-                .transpose()?;
+            let stage = optional_stage(&settings.stages, self.stage.as_deref())?;
             let members = settings
                 .members()
                 .into_iter()

@@ -179,9 +179,8 @@ pub fn print_performed(
     if let Some(signal) = signals::arrived()
         && ended.exit == Exit::Done
     {
-        let name = signal.name();
         say::say(&format!(
-            "{name} arrived after the operation finished; no changes remain for the next sync."
+            "{signal} arrived after the operation finished; no changes remain for the next sync."
         ));
     }
     Ok(ended.exit)

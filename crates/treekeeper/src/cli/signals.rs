@@ -10,11 +10,13 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_status::outcome::exit::Exit;
 
 /// A signal that terminates a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub enum Signal {
     /// SIGINT: Ctrl-C.
+    #[strum(serialize = "SIGINT")]
     Interrupt,
     /// SIGTERM: a service manager, or `kill`.
+    #[strum(serialize = "SIGTERM")]
     Terminate,
 }
 
@@ -24,14 +26,6 @@ impl Signal {
         match self {
             Signal::Interrupt => Exit::Interrupted,
             Signal::Terminate => Exit::Terminated,
-        }
-    }
-
-    /// Returns the signal's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Signal::Interrupt => "SIGINT",
-            Signal::Terminate => "SIGTERM",
         }
     }
 }

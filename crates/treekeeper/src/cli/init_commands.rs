@@ -16,22 +16,13 @@ const UNLESS_SERVED: &str = "unless `treekeeper serve` follows the branch";
 
 /// Writes commands for the cluster and the directory of this run.
 pub(super) struct Commands<'a> {
-    global: &'a Global,
+    pub global: &'a Global,
     /// The directory that the operator has named.
-    directory: &'a Path,
-    target: &'a Target,
+    pub directory: &'a Path,
+    pub target: &'a Target,
 }
 
-impl<'a> Commands<'a> {
-    /// Returns the commands for a run that has named `directory`, and writes to `target`.
-    pub fn new(global: &'a Global, directory: &'a Path, target: &'a Target) -> Commands<'a> {
-        Commands {
-            global,
-            directory,
-            target,
-        }
-    }
-
+impl Commands<'_> {
     /// Returns the directory of the repository file, relative to the working directory if it is within that.
     pub fn files_directory(&self) -> &Path {
         let directory = &self.target.directory;

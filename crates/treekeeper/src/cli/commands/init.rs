@@ -90,7 +90,11 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     }
 
     let target = Arc::new(Target::new(&options.directory, existing));
-    let commands = Commands::new(global, &options.directory, &target);
+    let commands = Commands {
+        global,
+        directory: &options.directory,
+        target: &target,
+    };
     let has_files = found.roots.iter().any(|root| !root.files.is_empty());
     let mut next = Vec::new();
     let mut warnings = Vec::new();

@@ -69,8 +69,6 @@ struct HostsPage {
     asked: HostFilter,
     /// The address that shows all states.
     all_states: String,
-    /// Whether all states are shown.
-    is_all: bool,
     /// Whether the cluster is known to have no hosts.
     is_empty: bool,
     /// The number of known hosts, including drained hosts that are offline.
@@ -227,7 +225,6 @@ fn page(
         roles: report.hosts.iter().filter_map(|host| host.role.clone()).collect(),
         asked: filter.clone(),
         all_states: filter.address("", ""),
-        is_all: filter.state.is_empty(),
         is_empty: all == 0 && report.hosts_unknown.is_none(),
         all,
         total: report.total,

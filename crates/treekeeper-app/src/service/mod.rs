@@ -40,6 +40,7 @@ use crate::deploy::syncer::Syncer;
 use crate::promotion::health_check::HealthCheck;
 use crate::worker::blocking;
 
+pub use crate::operate::audit::new_id as new_action_id;
 pub use action::{check_action, own_request};
 pub use answer::{Answer, Format, Output, Printed, StatusAnswer, View, WithCommits};
 pub use performed::{ActionResult, Detail};

@@ -9,12 +9,11 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
 };
-use treekeeper_app::service::SyncPreview;
 use treekeeper_app::service::several::FleetAction;
+use treekeeper_app::service::{SyncPreview, new_action_id};
 use treekeeper_controller::access::AccessDenial;
 use treekeeper_model::problem::Kind;
 use treekeeper_model::{Failure, Problem, Revision};
@@ -199,7 +198,7 @@ impl RequestContext {
         let facts = self.fleet.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(&facts, &resolved, role)?;
-        let entry = self.fleet.grant(audit::new_id(), resolved, facts).await?;
+        let entry = self.fleet.grant(new_action_id(), resolved, facts).await?;
         let entry = entry.concealed(self.fleet.hidden());
         let problem = match entry.state {
             ActionState::Succeeded => None,

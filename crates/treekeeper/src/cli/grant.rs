@@ -257,7 +257,7 @@ fn store(
         Some(cluster) => cluster.connection(),
         None => unreachable!("the facts are those of these settings"),
     };
-    let id = treekeeper_app::operate::audit::new_id();
+    let id = treekeeper_app::service::new_action_id();
     let entry = block_on(async |_| Ok(store_decision(&id, request, facts, connection, |_, _| ()).await))?;
     print_action(&entry, global.json, global.quiet)
 }

@@ -9,9 +9,8 @@ use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
 use sha2::{Digest, Sha256};
-use treekeeper_app::operate::audit;
 use treekeeper_app::promotion::grant::{reindex_note, warnings};
-use treekeeper_app::service::Answer;
+use treekeeper_app::service::{Answer, new_action_id};
 use treekeeper_model::{CommandLine, Phrase, Problem, Revision, ZnodePath, hex, phrase, shell_word};
 use treekeeper_sync::action::{Action, ActionKind, ActionRequest};
 use treekeeper_sync::remedies::SyncCommand;
@@ -289,7 +288,7 @@ fn groups(
 
 /// Returns the fields that name the action's subject, and those that bind it to the previews.
 fn hidden(draft: &Draft, previews: &[Preview]) -> Vec<(String, String)> {
-    let mut fields = vec![("id", audit::new_id())];
+    let mut fields = vec![("id", new_action_id())];
     // Unlike "one deployment back", a commit does not change with the next deployment.
     match previews.iter().find_map(Preview::commit) {
         Some(commit) if draft.form == Form::Rollback => fields.push(("target", commit.to_string())),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::Extension;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use treekeeper_app::operate::audit;
+use treekeeper_app::service::new_action_id;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_model::Problem;
 use treekeeper_report::audit::AuditEntry;
@@ -68,10 +68,10 @@ pub(crate) async fn submit(
 async fn submit_once(draft: &Draft) -> Response {
     // The id becomes the name of a znode.
     let id = match draft.field("id") {
-        id if id.len() == audit::new_id().len() && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+        id if id.len() == new_action_id().len() && id.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
             id.to_owned()
         }
-        _ => audit::new_id(),
+        _ => new_action_id(),
     };
     let lock = draft.context.submissions.lock_of(&id);
     let _turn = lock.lock().await;

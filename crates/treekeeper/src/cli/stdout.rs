@@ -80,15 +80,13 @@ pub fn print_with(write: impl FnOnce(&mut dyn std::fmt::Write) -> std::fmt::Resu
         strip: is_plain.then(StripStr::new),
         error: None,
     };
-    let formatted = write(&mut adapter);
+    // The adapter keeps the cause of a failed write.
+    let _ = write(&mut adapter);
     let flushed = match adapter.error.take() {
         Some(error) => Err(error),
         None => adapter.out.flush(),
     };
-    written(flushed)?;
-    match formatted {
-        Ok(()) | Err(std::fmt::Error) => Ok(()),
-    }
+    written(flushed)
 }
 
 fn written(result: std::io::Result<()>) -> Result<(), Problem> {

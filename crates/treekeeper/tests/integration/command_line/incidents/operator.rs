@@ -111,7 +111,7 @@ fn resume_accepts_only_a_valid_version_argument() {
     assert_eq!(version(&fixture), json!(null), "git knows that it is no commit");
     let blind = Treekeeper::without_repository(fixture.connect());
     assert_snapshot!(fixture.both(&blind.run(&["resume", other, "--force"])), @"
-    Resumed at HEX.
+    Resumed at 012345678901.
     warning: the live tree is still at <first short>, the last deployed commit; the next sync updates the tree
     ");
     assert_eq!(version(&fixture), json!(other));

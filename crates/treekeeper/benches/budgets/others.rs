@@ -31,7 +31,14 @@ fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let count = options.znodes / 5;
     let program = configsets(count, &zookeeper.chroot());
     let turn = |_| {
-        let _ = fs::remove_dir_all(program.repository().place("mirror.git"));
+        // A machine without a mirror also lacks the files beside it.
+        let mirror = program.repository().place("mirror.git");
+        let _ = fs::remove_dir_all(&mirror);
+        for entry in fs::read_dir(mirror.parent().unwrap()).unwrap().flatten() {
+            if entry.file_name().to_string_lossy().starts_with("mirror.git") {
+                fs::remove_file(entry.path()).unwrap();
+            }
+        }
         let ours = process::run(&mut program.command_at(&zookeeper.chroot(), &["sync"]));
         let clone = tempfile::tempdir().unwrap();
         let cloning = timed(|| {

@@ -9,15 +9,17 @@ use treekeeper_controller::operate::{self, Backlog};
 use treekeeper_controller::store::records;
 use treekeeper_controller::{Service, deploy};
 use treekeeper_engine::{self as engine, Job, Updates};
+use treekeeper_model::code::Code;
 use treekeeper_model::{OnDrift, Problem, Revision};
 use treekeeper_plan::saved::SavedPlan;
 use treekeeper_promotion::{Verdict, VerdictState};
 use treekeeper_report::conclusion::Conclusion;
+use treekeeper_session::{self as zk, Session};
 use treekeeper_status::State;
 use treekeeper_status::observation::Records;
 use treekeeper_status::reading::ReadingWithDrift;
 use treekeeper_sync::action::Step;
-use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::operation::{Depth, Receipt};
 
 use super::answer::{Answer, StatusAnswer};
 use super::query::Query;
@@ -33,8 +35,25 @@ impl ClusterService {
         trigger: &Trigger,
         run: &mut Run<'_>,
     ) -> Result<Receipt, Problem> {
-        let sync = async |run: &mut Run<'_>| deploy::sync(self, request, trigger, run).await;
+        let sync = async |run: &mut Run<'_>| {
+            let session = run.connection.session().clone();
+            // A session answers in order, so the check ends before the sync has its first reply.
+            tokio::select! {
+                biased;
+                Some(problem) = self.other_recorded_settings(&session), if self.lacks_recorded => Err(problem),
+                synced = Box::pin(deploy::sync(self, request, trigger, run)) => synced,
+            }
+        };
         self.adopting(&request.overrides, run, sync).await
+    }
+
+    /// Returns a usage error if the cluster has recorded other layers or another lock.
+    async fn other_recorded_settings(&self, session: &Session) -> Option<Problem> {
+        let cluster = zk::read_cluster(session, Depth::Versions).await.ok()?;
+        let state = cluster.known_state()?;
+        let differs = state.other_meaning(&self.meaning()?).is_some() || state.lock != self.lock;
+        let message = "the cluster has recorded other layers or another lock";
+        differs.then(|| Problem::usage(message).with_code(Code::OTHER_MEANING))
     }
 
     /// Runs a job, and then the pending steps after the write.

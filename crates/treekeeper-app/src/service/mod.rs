@@ -69,6 +69,8 @@ pub struct ClusterService {
     /// Whether the action also runs on other clusters, so that a resume succeeds if there is no stop.
     is_one_of_several: bool,
     is_of_worktree: bool,
+    /// Whether a sync gives up at once if the cluster has recorded other layers or another lock.
+    pub lacks_recorded: bool,
 }
 
 /// A cluster's membership in a fleet, and the source of the facts for the fleet's gates.
@@ -128,6 +130,7 @@ impl ClusterService {
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
             is_of_worktree: false,
+            lacks_recorded: false,
             connection,
             actor,
         })
@@ -155,6 +158,7 @@ impl ClusterService {
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
             is_of_worktree: false,
+            lacks_recorded: false,
         }
     }
 

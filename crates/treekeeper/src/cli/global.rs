@@ -69,6 +69,9 @@ pub struct Global {
     /// The values that the clone around the working directory supplies, by the name of each cluster's section.
     #[arg(skip)]
     pub from_clone: BTreeMap<Option<String>, Overrides>,
+    /// Whether the cluster's recorded settings apply, but have not been looked up.
+    #[arg(skip)]
+    pub lacks_recorded: bool,
 }
 
 /// `--color`.
@@ -145,7 +148,9 @@ impl Global {
     /// # Errors
     /// A configuration that cannot be read, or a connection that cannot be used.
     pub fn service(&self) -> Result<ClusterService, Problem> {
-        Ok(ClusterService::open(&self.overrides())?.listing(self.changes_shown_max()))
+        let mut service = ClusterService::open(&self.overrides())?.listing(self.changes_shown_max());
+        service.lacks_recorded = self.lacks_recorded;
+        Ok(service)
     }
 
     /// Returns the default view of an answer.

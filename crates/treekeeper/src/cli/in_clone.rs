@@ -176,14 +176,31 @@ pub fn locally_with_revision(
     })
 }
 
-/// Returns the options of a rollback, or of a command with `--url`, with the recorded settings that they lack.
+/// Returns the options of a rollback, or of a command with `--url`, with the recorded settings that they lack. A sync
+/// saves the lookup until it finds that they differ.
 fn as_recorded(global: &Global, clusters: Clusters<'_>, purpose: Purpose) -> Global {
-    let mut completed = global.clone();
-    if (purpose.is_rollback() || (global.url.is_some() && global.path.is_empty()))
-        && matches!(clusters, Clusters::Selected)
-        && let Ok(settings) = global.settings()
+    let is_of_url = global.url.is_some() && global.path.is_empty();
+    if !(purpose.is_rollback() || is_of_url) || !matches!(clusters, Clusters::Selected) {
+        return global.clone();
+    }
+    if purpose == Purpose::Sync {
+        return Global {
+            lacks_recorded: true,
+            ..global.clone()
+        };
+    }
+    with_recorded_settings(global)
+}
+
+/// Returns the options with the settings that the selected cluster has recorded, as far as they lack them.
+pub fn with_recorded_settings(global: &Global) -> Global {
+    let mut completed = Global {
+        lacks_recorded: false,
+        ..global.clone()
+    };
+    if let Ok(settings) = global.settings()
         && settings.has_repository()
-        && let Ok(Some(cluster)) = recorded(&settings, clusters, Access::Read)
+        && let Ok(Some(cluster)) = recorded(&settings, Clusters::Selected, Access::Read)
     {
         completed.complete_from_clone(&settings, cluster.meaning(&settings));
     }

@@ -3,6 +3,7 @@
 use clap::Args;
 use treekeeper_app::service::{Preview, Query, SyncPreview};
 use treekeeper_model::Problem;
+use treekeeper_model::code::Code;
 use treekeeper_report::hint::Scope;
 use treekeeper_status::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};
@@ -107,7 +108,15 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         revision,
         overrides,
     });
-    options
-        .wait
-        .run(global, server, action, options.why.reason.clone())
+    let sync = |global| {
+        options
+            .wait
+            .run(global, server, action.clone(), options.why.reason.clone())
+    };
+    match sync(global) {
+        Err(problem) if problem.code() == Some(Code::OTHER_MEANING) && global.lacks_recorded => {
+            sync(&in_clone::with_recorded_settings(global))
+        }
+        exit => exit,
+    }
 }

@@ -58,10 +58,7 @@ fn expect_round_trips(fixture: &Fixture, command: &str, expected: usize, mut pre
         prepare(attempt);
         let proxy = WaveProxy::start(fixture.connect());
         let connect = proxy.connect(fixture.connect());
-        fixture
-            .treekeeper
-            .run(&[command, "--zookeeper", &connect])
-            .expect(0);
+        fixture.run(&format!("{command} --zookeeper {connect}")).expect(0);
         counts.push(proxy.waves());
         if proxy.waves() <= expected {
             break;
@@ -79,6 +76,11 @@ fn sync_and_status_use_a_bounded_number_of_round_trips() {
     expect_round_trips(&fixture, "sync", 10, |value| commit_configsets(&fixture, value));
     expect_round_trips(&fixture, "status", 6, |_| ());
     expect_round_trips(&fixture, "sync", 4, |_| ());
+
+    let with_url = format!("sync --url {}", fixture.repository.url());
+    expect_round_trips(&fixture, &with_url, 10, |value| {
+        commit_configsets(&fixture, 10 + value)
+    });
 }
 
 #[test]
@@ -198,4 +200,29 @@ fn git_fetch_runs_concurrently_with_the_zookeeper_connection() {
         .start(&["sync", "-vvv", "--zookeeper", &proxy.connect(fixture.connect())]);
     proxy.at(1, || wait("the fetch", || sync.messages().contains("git fetch")));
     sync.finish().expect(0);
+}
+
+#[test]
+fn sync_with_a_url_takes_the_recorded_layers() {
+    let fixture = Fixture::new();
+    let commit = |value: u8| {
+        fixture
+            .repository
+            .commit(&[("prod/app.zk", &format!("/app\n  n = {value}\n"))])
+    };
+    commit(1);
+    fixture.run("sync --path prod").expect(0);
+
+    commit(2);
+    let synced = fixture
+        .run(&format!("sync --url {} --reason test", fixture.repository.url()))
+        .expect(0);
+    assert_eq!(
+        synced.stderr.matches("VCS Version").count(),
+        1,
+        "{}",
+        synced.stderr
+    );
+    assert_eq!(fixture.session().json("/app")["n"], 2);
+    assert_eq!(fixture.printed(&["audit"]).matches("(test)").count(), 1);
 }

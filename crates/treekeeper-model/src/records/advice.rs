@@ -53,7 +53,7 @@ impl AdvisedReindexes {
                 let formats = Formats::from_iter(older.formats.extract_if(.., is_changed));
                 // The fields that stay may have fewer old documents.
                 if !formats.is_empty() {
-                    older.checkpoint = None;
+                    older.trail.checkpoint = None;
                 }
                 opened.push(Reindex {
                     formats,

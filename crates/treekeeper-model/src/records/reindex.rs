@@ -60,8 +60,9 @@ pub struct Reindex {
     /// Oldest first.
     #[public]
     pub batches: Vec<Batch>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub checkpoint: Option<Checkpoint>,
+    #[serde(default)]
+    #[public]
+    pub trail: Trail,
     /// When the last breaking change was written.
     #[serde(default)]
     pub broken_at: Option<Timestamp>,
@@ -102,16 +103,24 @@ pub struct Batch {
     pub segments_until: Marks,
 }
 
-/// The documents of a collection at rest, all of which were old except for a known number.
+/// The evidence of earlier counts.
 ///
-/// An in-place update raises the version of an old document, and a merge moves it into a new segment. A checkpoint
-/// after one of these keeps the other from hiding the document.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Withhold)]
+/// An in-place update raises the version of an old document, and a merge moves it into a new segment. After both, Solr
+/// has no trace of its age.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trail {
+    pub checkpoint: Option<Checkpoint>,
+    /// The old documents that only their segments showed, in a collection with in-place updates.
+    pub unversioned: u64,
+    /// The most documents that a merge may have taken from those segments.
+    pub doubtful: u64,
+}
+
+/// The documents of a collection at rest, all of which were old except for a known number.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
-    #[public]
     pub marks: Marks,
     /// The time of each shard's newest segment, in milliseconds by its clock.
-    #[public]
     pub segments_until: Marks,
     /// The documents that were not old.
     pub current: u64,
@@ -200,7 +209,7 @@ impl Reindex {
             commit: change.commit.clone(),
             formats: change.formats.clone(),
             batches: Vec::new(),
-            checkpoint: None,
+            trail: Trail::default(),
             broken_at,
             bounds: Marks::new(),
             is_marked_late: false,
@@ -255,7 +264,7 @@ impl Reindex {
             Some(DocumentCount { old, total }) => {
                 phrase!(
                     "{}{} of {} documents predate {}",
-                    if self.is_marked_late && old > 0 {
+                    if (self.is_marked_late || self.trail.doubtful > 0) && old > 0 {
                         "up to "
                     } else {
                         ""

@@ -6,7 +6,7 @@ mod segments;
 
 use jiff::{SignedDuration, Timestamp};
 use treekeeper_model::follow_up::{Reload, StepResult};
-use treekeeper_model::reindex::{Batch, DocumentCount, Formats, Reindex};
+use treekeeper_model::reindex::{Batch, DocumentCount, Formats, Reindex, Trail};
 use treekeeper_model::skipped::ReplicaChanges;
 
 use self::count::count;
@@ -295,7 +295,7 @@ impl<N: Nodes, C: Configsets> Check<'_, N, C> {
                 segments_until: segments::newest(index, &bounds),
             });
             reindex.count = None;
-            reindex.checkpoint = None;
+            reindex.trail = Trail::default();
         }
         reindex.reloads = 0;
         reindex.handler = Some(documents.handler.clone());

@@ -59,6 +59,17 @@ pub(super) fn live_documents(index: &Index, until: &Marks) -> u64 {
     live
 }
 
+/// Counts the live documents of all merged segments.
+pub(super) fn merged_documents(index: &Index) -> u64 {
+    let merged = index.segments.values().flatten().filter(|it| it.is_merged);
+    merged.map(|segment| segment.live_documents).sum()
+}
+
+/// Returns whether any segment shows an in-place update.
+pub(super) fn have_updates(index: &Index) -> bool {
+    index.segments.values().flatten().any(|it| it.has_updates)
+}
+
 /// Returns whether the segments and the queries, whose highest versions are `marks`, show the same documents.
 pub(super) fn are_at_rest(index: &Index, marks: &Marks) -> bool {
     let is_committed = |(shard, mark): (&String, &u64)| {

@@ -70,6 +70,8 @@ pub(crate) struct Segment {
     pub live_documents: u64,
     /// Whether it was merged from earlier segments, and so can hold documents of any age.
     pub is_merged: bool,
+    /// Whether documents were updated in place since its creation.
+    pub has_updates: bool,
 }
 
 impl Segment {
@@ -81,6 +83,7 @@ impl Segment {
                 .as_u64()?
                 .saturating_sub(status["delCount"].as_u64()?),
             is_merged: status["source"] != "flush",
+            has_updates: status["hasFieldUpdates"] == true,
         })
     }
 }
@@ -201,9 +204,11 @@ impl Index {
                 .flat_map(|all| all.values());
             self.segments
                 .insert(name.clone(), listed.filter_map(Segment::of).collect());
-            let committed_at = infos["info"]["userData"]["commitTimeMSec"].as_str();
-            if let Some(time) = committed_at.and_then(|time| time.parse().ok()) {
-                self.committed_at.insert(name.clone(), time);
+            // An index that Solr has never committed to has no time.
+            if infos["info"].is_object() {
+                let time = infos["info"]["userData"]["commitTimeMSec"].as_str();
+                let time = time.and_then(|time| time.parse().ok());
+                self.committed_at.insert(name.clone(), time.unwrap_or(0));
             }
             match self.add_segments(infos) {
                 Ok(()) => drop(self.complete_shards.insert(name.clone())),

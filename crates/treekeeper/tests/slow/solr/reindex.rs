@@ -304,6 +304,20 @@ fn merges_and_in_place_updates_end_no_reindex(version: &'static str) {
     send(11..=20);
     merge();
     assert_eq!(counted(), "");
+
+    // Under steady updates, no count finds the collection at rest.
+    retype(&shop, "pint");
+    update_in_place(1..=20);
+    solr.ask(
+        "products/update?softCommit=true",
+        r#"[{"id":"1","stock":{"set":6}}]"#,
+    );
+    assert_eq!(counted(), "products 20/20");
+    send(1..=10);
+    merge();
+    assert!(counted().starts_with("products 20/20Solr has merged"));
+    empty(&solr, "products");
+    assert_eq!(counted(), "");
 }
 
 #[test]

@@ -61,11 +61,11 @@ fn reindex_is_owed_until_no_old_document_is_left() {
 }
 
 #[test]
-fn count_reads_no_segments_and_no_documents() {
+fn count_lists_the_segments_and_reads_no_documents() {
     let (shop, _) = owing();
     shop.node().requests.clear();
     shop.run("sync").expect(0);
-    assert_eq!((requests(&shop, "GET"), requests(&shop, "rows=0")), (2, 2));
+    assert_eq!((requests(&shop, "GET"), requests(&shop, "rows=0")), (3, 2));
 }
 
 #[test]

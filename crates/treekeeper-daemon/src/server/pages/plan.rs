@@ -82,7 +82,9 @@ impl Outline {
         }
 
         Outline {
-            summary: plan.summary().unwrap_or_else(|| "There is no plan.".to_owned()),
+            summary: plan
+                .summary()
+                .unwrap_or_else(|| "No changes were planned.".to_owned()),
             is_empty: plan.count() == 0,
             reasons,
             remedies: plan

@@ -187,7 +187,7 @@ fn user_input_is_escaped_on_every_page() {
     }
     browser.open(&site.url("/orders/stop"));
     browser.fill("#reason", "<img src=x onerror=window.pwned=1>");
-    browser.press("Stop everything");
+    browser.press("Stop the cluster");
     wait("the reason", || browser.text().contains("<img src=x onerror"));
     assert!(browser.run("return window.pwned").is_null());
     let complaints = browser.complaints();

@@ -91,7 +91,7 @@ fn every_page_works_without_scripts() {
     }
     browser.press("Stop");
     browser.fill("#reason", "fire");
-    browser.press("Stop everything");
+    browser.press("Stop the cluster");
     wait("the answer", || browser.text().contains("ALL STOP: syncs"));
     assert!(site.session.text("/hosts").contains("null"));
 }

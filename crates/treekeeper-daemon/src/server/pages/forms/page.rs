@@ -130,7 +130,11 @@ pub(super) async fn render(draft: &Draft, previews: &[Preview], error: Option<&P
     let is_possible = !bound.is_empty() || !action.is_some_and(Action::takes_lock);
     let has_target = !previews.is_empty() && is_possible && !is_refused;
     let asks_for_target = *form == Form::Rollback && permitted.is_ok() && !has_target;
-    let available = permitted.and(by_stages).and(check_stop(draft, previews));
+    let has_stop = check_stop(draft, previews);
+    // The plan after a resume would only bury the answer.
+    let previews = if has_stop.is_ok() { previews } else { &[] };
+    let is_possible = is_possible && has_stop.is_ok();
+    let available = permitted.and(by_stages).and(has_stop);
     let page = FormPage {
         draft,
         title,
@@ -407,9 +411,6 @@ fn command(draft: &Draft, frame: &Frame, request: &ActionRequest, commands: &[&S
             SyncCommand::repair(&accepted.commit).command_line()
         }
         (Action::Heal(_), _) => None,
-        (Action::Sync(_), Some(accepted)) if !accepted.overrides.overrides_anything() => {
-            request.action.command_line()
-        }
         (_, Some(accepted)) if accepted.overrides.adopt => return String::new(),
         (_, Some(accepted)) => accepted.command_line(),
         (action, None) => action.command_line(),

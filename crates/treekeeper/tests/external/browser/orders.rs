@@ -132,7 +132,7 @@ fn action_forms_are_shown_only_to_authorized_roles() {
     operator, sync: a form
     operator, abort: a form
     admin, stop: a form
-    admin, resume: a form
+    admin, resume: nothing is stopped, and no host deploys are paused.
     admin, pause: a form
     admin, rollback: a form
     admin, unpin: a form
@@ -177,7 +177,7 @@ fn znode_that_keeps_changing_blocks_no_form() {
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "admin");
     browser.open(&site.url("/orders/sync"));
-    send(&browser, "Synced to");
+    send(&browser, "(branch main");
     wait("the sync", || site.session.exists("/shop"));
 
     // The end of a hold writes no znode.

@@ -76,7 +76,7 @@ fn cli_reaches_the_daemon_over_tls_without_zookeeper_access() {
     ");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
     run(&["status", "--exit-code"], 5);
-    assert_snapshot!(run(&["resume"], 0), @"Resumed at COMMIT.");
+    assert_snapshot!(run(&["resume"], 0), @"Resumed at SHORT.");
     assert!(run(&["sync", "--dry-run"], 0).contains("Already at SHORT"));
     assert!(run(&["activity"], 0).contains("(by ada)"));
     let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);

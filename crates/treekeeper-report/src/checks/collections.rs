@@ -65,6 +65,19 @@ pub enum CollectionState {
 pub type Aliases = BTreeMap<String, String>;
 
 impl CollectionRow {
+    /// Describes the owed and the advised reindexes in one line, since scripts take each line for a collection.
+    fn reindexes(&self) -> String {
+        let owed = self.reindex.iter().map(|reindex| match reindex.documents {
+            Some(DocumentCount { old, total }) => format!("{} of {} old", thousands(old), thousands(total)),
+            None => "owed".to_owned(),
+        });
+        let advised = self
+            .advised_reindexes
+            .iter()
+            .map(|it| format!("advised for {}", it.advice()));
+        Vec::from_iter(owed.chain(advised)).join("; ")
+    }
+
     /// Returns the row of a collection that exists; `had_core` says whether a core of it has ever registered.
     pub fn live(
         live: &Collection,
@@ -167,27 +180,13 @@ impl CollectionsReport {
                 row.shards.to_string(),
                 format!("{}/{}", row.active_replicas, row.replicas),
                 row.aliases.join(", "),
-                match row.reindex.as_ref().map(|reindex| reindex.documents) {
-                    Some(Some(DocumentCount { old, total })) => {
-                        format!("{} of {} old", thousands(old), thousands(total))
-                    }
-                    Some(None) => "owed".to_owned(),
-                    None => String::new(),
-                },
+                row.reindexes(),
             ];
             rows.push(cells);
         }
-        let mut text = if self.collections.iter().all(|row| row.reindex.is_none()) {
-            table(rows.into_iter().map(|[cells @ .., _]| cells).collect::<Vec<_>>())
-        } else {
-            table(rows)
-        };
-
-        let advised = Vec::from_iter(self.collections.iter().flat_map(|row| &row.advised_reindexes));
-        if !advised.is_empty() {
-            text += "\nSearches can miss old documents until you reindex them:\n";
-            text.extend(advised.iter().map(|it| format!("  {}\n", it.advice())));
+        if self.collections.iter().all(|row| row.reindexes().is_empty()) {
+            return table(rows.into_iter().map(|[cells @ .., _]| cells).collect::<Vec<_>>());
         }
-        text
+        table(rows)
     }
 }

@@ -60,6 +60,12 @@ fn change_is_listed_until_its_last_document_without_a_reload() {
         shop.said("collections", 0)
             .contains("title in shop: 3 of 3 documents predate")
     );
+    // Scripts take each line below the heading for a collection.
+    let listed = shop.run("collections").expect(0).stdout;
+    assert!(
+        listed.lines().skip(1).all(|line| line.starts_with("shop ")),
+        "{listed}"
+    );
 
     shop.node().requests.clear();
     shop.node().documents = vec![30, 40, 50];

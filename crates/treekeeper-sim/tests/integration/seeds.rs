@@ -204,6 +204,12 @@ fn a_superseded_sync_reports_what_it_overwrote_without_a_backup() {
 }
 
 #[test]
+fn znode_with_keys_of_two_earlier_commits_is_backed_up() {
+    let played = treekeeper_sim::run(2_165, &Options::default());
+    assert_eq!(played.err().map(|violation| violation.to_string()), None);
+}
+
+#[test]
 fn invariants_hold_for_regression_seeds() {
     for seed in [
         2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 7_177, 11_816, 14_948, 15_769, 19_307, 20_036,

@@ -97,10 +97,9 @@ impl Progress<'_> {
         let overwritten = plan.changes[plan.counts().create..].iter().filter_map(|change| {
             let path = change.path();
             let data = plan::overwritten(change, live)?;
-            let keeps_edits = plan
-                .merged
-                .get(path)
-                .is_some_and(|keys| keys.overwritten.is_empty());
+            // With several earlier commits, each key can be in another one, so that none restores the znode.
+            let keys = plan.merged.get(path);
+            let keeps_edits = earlier.len() <= 1 && keys.is_some_and(|keys| keys.overwritten.is_empty());
             if keeps_edits || commits.is_some_and(|commits| commits.have(change, data)) {
                 return None;
             }

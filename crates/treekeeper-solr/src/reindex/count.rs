@@ -11,8 +11,8 @@ use crate::api::Nodes;
 use crate::schema::{Index, outdated};
 
 const NOT_INDEXED_AGAIN: &str = "they were only updated in place, or their replacements await a hard commit";
-const DOUBTFUL: &str = "Solr has merged documents that were updated in place, so their age is unknown; if you \
-                        have sent all documents again, run `treekeeper sync --drop-reload`";
+const DOUBTFUL: &str = "Solr has merged documents that were updated in place, so their age is \
+                        unknown; if you have sent all documents again, give the reindex up";
 
 /// Counts the documents into the record, and returns the number of old ones. `index` must have been read before.
 pub(super) async fn count(

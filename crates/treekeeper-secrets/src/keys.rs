@@ -42,13 +42,14 @@ const QUERY_KEYS: [&str; 7] = [
 /// Adds the values in `text` whose keys look secret.
 pub(super) fn find(text: &str, leads: &Leads, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
     // Fast path for nearly every text.
-    if extra.names.is_empty() && !leads.has_key_part && !may_grant_access(text.as_bytes()) {
+    if extra.names.is_empty() && !leads.has_key_part() && !may_grant_access(text.as_bytes()) {
         return;
     }
 
     let mut scan = Scan {
         text,
         bytes: text.as_bytes(),
+        leads,
         extra,
         found,
         named: None,
@@ -110,6 +111,7 @@ fn ends_in(text: &[u8], word: &str) -> bool {
 struct Scan<'a> {
     text: &'a str,
     bytes: &'a [u8],
+    leads: &'a Leads,
     extra: &'a SecretNames,
     found: &'a mut Vec<Range<usize>>,
     /// A secret-looking name that was given as a value, with its offset: `name: DB_PASSWORD`.

@@ -1,5 +1,6 @@
 //! One pass over a text that finds where secrets can be, so that the slower scanners can skip most texts.
 
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
@@ -108,8 +109,8 @@ static MATCHER: LazyLock<AhoCorasick> = LazyLock::new(|| {
 /// The places of a text that deserve a closer look.
 #[derive(Default)]
 pub(super) struct Leads {
-    /// Whether the text may hold a name that is secret by the built-in rules.
-    pub has_key_part: bool,
+    /// The offset of the last byte of each part of a key, in ascending order.
+    key_parts: Vec<usize>,
     /// The offsets at which a token may begin, in ascending order.
     pub tokens: Vec<usize>,
 }
@@ -120,13 +121,24 @@ impl Leads {
         let mut leads = Leads::default();
         for found in MATCHER.find_overlapping_iter(text) {
             if found.pattern().as_usize() < KEY_PARTS.len() {
-                leads.has_key_part = true;
+                leads.key_parts.push(found.end() - 1);
             } else {
                 leads.tokens.push(found.start());
             }
         }
         leads.tokens.sort_unstable();
         leads
+    }
+
+    /// Returns whether the text may hold a name that is secret by the built-in rules.
+    pub fn has_key_part(&self) -> bool {
+        !self.key_parts.is_empty()
+    }
+
+    /// Returns the same for one line of the text.
+    pub fn has_key_part_in(&self, line: Range<usize>) -> bool {
+        let next = self.key_parts.partition_point(|place| *place < line.start);
+        self.key_parts.get(next).is_some_and(|place| line.contains(place))
     }
 }
 
@@ -137,8 +149,15 @@ mod tests {
     #[test]
     fn overlapping_leads_are_all_found() {
         let leads = Leads::of("TOKENsk-ghp_");
-        assert!(leads.has_key_part);
+        assert!(leads.has_key_part());
         assert_eq!(leads.tokens, [5, 8]);
-        assert!(!Leads::of("threads = 8").has_key_part);
+        assert!(!Leads::of("threads = 8").has_key_part());
+    }
+
+    #[test]
+    fn key_part_belongs_to_its_line_alone() {
+        let leads = Leads::of("a b\npw\nc d\nx key");
+        let lines = [0..3, 4..6, 7..10, 11..16].map(|line| leads.has_key_part_in(line));
+        assert_eq!(lines, [false, true, false, true]);
     }
 }

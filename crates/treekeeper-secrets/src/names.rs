@@ -181,7 +181,7 @@ const BEFORE_KEY: [&str; 47] = [
 /// Returns whether `name` looks secret in any spelling: by the built-in rules, or because it contains a name of
 /// `extra`.
 pub fn looks_secret(name: &str, extra: &SecretNames) -> bool {
-    if extra.names.is_empty() && !Leads::of(name).has_key_part {
+    if extra.names.is_empty() && !Leads::of(name).has_key_part() {
         return false;
     }
     if is_exempt(name, extra) {
@@ -197,7 +197,7 @@ pub fn looks_secret(name: &str, extra: &SecretNames) -> bool {
 /// Returns whether a znode of this name is a directory of secrets: the name ends in a word for a secret, as `secrets`
 /// and `db-passwords` do and `token-service` does not.
 pub fn holds_secrets(name: &str, extra: &SecretNames) -> bool {
-    if extra.names.is_empty() && !Leads::of(name).has_key_part {
+    if extra.names.is_empty() && !Leads::of(name).has_key_part() {
         return false;
     }
     if is_exempt(name, extra) {

@@ -1,7 +1,6 @@
 //! Finds secrets that follow a keyword instead of `=` or `:`: directives of configuration files, `.netrc`, and SQL.
 
 use super::Scan;
-use crate::leads::Leads;
 
 /// Directives that set the variable or option that the next word names.
 const DIRECTIVES: [&str; 13] = [
@@ -41,7 +40,7 @@ impl Scan<'_> {
         let line = &self.text[start..end];
         // A header such as `[credentials]` makes the values below it secret.
         self.section(line);
-        if self.extra.names.is_empty() && !Leads::of(line).has_key_part {
+        if self.extra.names.is_empty() && !self.leads.has_key_part_in(start..end) {
             return start;
         }
 

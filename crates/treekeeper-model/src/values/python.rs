@@ -172,7 +172,7 @@ pub fn write_lines(value: &Value, out: &mut String) -> bool {
             out.push_str(&text[copied..at]);
             write_ascii(byte, '\'', out);
             copied = at + 1;
-        } else if byte == b'\n' && bytes[..at].ends_with(b" ") {
+        } else if byte == b'\n' && bytes[..at].last() == Some(&b' ') {
             // Editors remove blanks at the end of a line.
             out.push_str(&text[copied..at - 1]);
             out.push_str("\\x20");

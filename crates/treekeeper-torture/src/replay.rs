@@ -49,10 +49,33 @@ pub struct Verdict {
     pub heals: Heals,
 }
 
+#[derive(Default)]
 struct Node {
     data: Vec<u8>,
     ephemeral_of: Option<u64>,
     writer: u64,
+    /// The properties that another client last wrote, until treekeeper removes them.
+    edited: Properties,
+}
+
+impl Node {
+    /// Returns whether the node has exactly these properties, beside further ones that another client wrote.
+    fn has(&self, desired: &Properties) -> bool {
+        decode(&self.data).is_some_and(|mut live| {
+            live.retain(|key, value| desired.contains_key(key) || self.edited.get(key) != Some(value));
+            live == *desired
+        })
+    }
+
+    fn write(&mut self, data: &[u8], session: u64, is_ours: bool) {
+        let written = decode(data).unwrap_or_default();
+        if is_ours {
+            self.edited.retain(|key, value| written.get(key) == Some(value));
+        } else {
+            self.edited = written;
+        }
+        (self.data, self.writer) = (data.to_vec(), session);
+    }
 }
 
 struct Replay<'a> {
@@ -209,17 +232,18 @@ impl Replay<'_> {
 
     fn apply(&mut self, entry: &Entry, action: &Action) {
         let Entry { session, zxid, .. } = *entry;
+        let is_ours = self.treekeepers.contains(&session);
         match action {
             Action::Create {
                 path,
                 data,
                 ephemeral,
             } => {
-                let node = Node {
-                    data: data.clone(),
+                let mut node = Node {
                     ephemeral_of: ephemeral.then_some(session),
-                    writer: session,
+                    ..Node::default()
                 };
+                node.write(data, session, is_ours);
                 self.nodes.insert(path.clone(), node);
                 if queue_of(path).is_some() {
                     self.in_line.insert(session, zxid);
@@ -241,8 +265,7 @@ impl Replay<'_> {
             }
             Action::Set { path, data } => {
                 if let Some(node) = self.nodes.get_mut(path) {
-                    node.data = data.clone();
-                    node.writer = session;
+                    node.write(data, session, is_ours);
                     let revoked = queue_of(path).is_some() && data == b"unlock";
                     if let (true, Some(owner)) = (revoked, node.ephemeral_of) {
                         self.fenced.insert(owner);
@@ -326,7 +349,7 @@ impl Replay<'_> {
         for (path, properties) in &desired.nodes {
             let excused = match self.nodes.get(path) {
                 None => is_others(self.deleters.get(path).copied()),
-                Some(node) => decode(&node.data).as_ref() == Some(properties) || is_others(Some(node.writer)),
+                Some(node) => node.has(properties) || is_others(Some(node.writer)),
             };
             if !excused {
                 return Some(format!("{path} is not as it says"));
@@ -486,6 +509,23 @@ mod tests {
             are_others_free: true,
         };
         judge(&entries, &rules).violations
+    }
+
+    #[test]
+    fn merged_znode_has_the_commit_and_only_the_current_edits_of_others() {
+        let is_right = |writes: &[(&str, bool)]| {
+            let mut node = Node::default();
+            for (data, is_ours) in writes {
+                node.write(data.as_bytes(), 1, *is_ours);
+            }
+            node.has(&decode(br#"{"v":2}"#).unwrap())
+        };
+        let (edit, merge) = ((r#"{"v":1,"e":1}"#, false), (r#"{"v":2,"e":1}"#, true));
+        assert!(is_right(&[edit, merge]));
+        assert!(!is_right(&[merge]));
+        assert!(!is_right(&[edit, (r#"{"v":1,"e":1}"#, true)]));
+        assert!(!is_right(&[edit, (r#"{"v":2,"e":2}"#, true)]));
+        assert!(!is_right(&[edit, (r#"{"v":2}"#, true), merge]));
     }
 
     #[test]

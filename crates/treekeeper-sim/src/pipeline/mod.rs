@@ -339,7 +339,7 @@ async fn rest(fleet: &Rc<Fleet>) {
     let commit = loop {
         // What the faults have left behind can still fail a good commit, and then only another one helps.
         let has_cleaned = operator::recover(fleet, world.now() > pushed_at + 15 * SECOND).await;
-        if has_cleaned || last.is_none() {
+        if has_cleaned || last.is_none() || operator::tip_keeps_failed_change(fleet) {
             (last, pushed_at) = (Some(author::push_good(scene)), world.now());
         }
         world.sleep(500 * MILLISECOND).await;

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use treekeeper_controller::daemon::queue;
 use treekeeper_controller::{Connection, Runtime, Service as _};
-use treekeeper_promotion::{CommitAction, Grant};
+use treekeeper_promotion::{Cause, CommitAction, Grant};
 use treekeeper_sync::action::{
     Action, ActionRequest, Force, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
 };
@@ -187,6 +187,20 @@ pub(super) async fn forget_copies(fleet: &Rc<Fleet>) {
         });
         fleet.clusters[cluster].scene.world.crashable(forget).await;
     }
+}
+
+/// Returns whether a stage holds the newest commit back because it keeps the change of a commit that has failed.
+pub(super) fn tip_keeps_failed_change(fleet: &Fleet) -> bool {
+    let scene = &fleet.clusters[0].scene;
+    let Some(facts) = scene.daemons.promoter.borrow().as_ref().map(|it| it.facts()) else {
+        return false;
+    };
+    let Some(tip) = facts.branch.find(&scene.repository.tip().revision) else {
+        return false;
+    };
+    (0..fleet.stages.len())
+        .filter_map(|stage| facts.rejection(stage, tip))
+        .any(|rejection| matches!(rejection.cause, Cause::SameChange { .. }))
 }
 
 /// Resumes, unpins, approves, and removes the bad top-level znodes that no sync prunes; returns whether there was one.

@@ -212,7 +212,7 @@ fn znode_with_keys_of_two_earlier_commits_is_backed_up() {
 #[test]
 fn invariants_hold_for_regression_seeds() {
     for seed in [
-        2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 7_177, 11_816, 14_948, 15_769, 19_307, 20_036,
+        2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 7_012, 7_177, 11_816, 14_948, 15_769, 19_307, 20_036,
     ] {
         let played = treekeeper_sim::run(seed, &Options::default());
         assert_eq!(played.err().map(|violation| violation.to_string()), None);

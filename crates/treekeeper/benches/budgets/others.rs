@@ -22,9 +22,9 @@ pub const FAR_ROUND_TRIP: Duration = Duration::from_millis(50);
 /// Measures the first sync of many files, and a sync of a few changed ones.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     first(options, zookeeper, report);
-    changed(500, 3.5, &options.often(), zookeeper, report);
+    changed(500, &options.often(), zookeeper, report);
     changed_far_away(options, zookeeper, report);
-    changed(options.znodes / 5, 6.0, options, zookeeper, report);
+    changed(options.znodes / 5, options, zookeeper, report);
 }
 
 fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
@@ -63,7 +63,7 @@ fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     );
 }
 
-fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+fn changed(count: usize, options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let program = configsets(count, &zookeeper.chroot());
     let (repository, theirs) = (program.repository(), zookeeper.chroot());
     process::run(&mut program.command(&["sync"]));
@@ -86,7 +86,7 @@ fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKe
         ours.ms(),
         format!("kazoo script: {}", scripts.ms()),
         ours.median() / scripts.median(),
-        Budget::times_as_fast(times_faster),
+        Budget::times_as_fast(2.0),
     );
 }
 

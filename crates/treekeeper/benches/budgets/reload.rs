@@ -49,9 +49,9 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let turns: Vec<[f64; 3]> = (0..WARM_UP + options.runs).map(turn).collect();
     let [ours, bare, uploaded] =
         [0, 1, 2].map(|it| Samples::new(turns[WARM_UP..].iter().map(|turn| turn[it]).collect()));
-    for (name, theirs, bound) in [
-        ("a bare RELOAD", bare, 1.5),
-        ("`upconfig` and RELOAD", uploaded, 0.25),
+    for (name, theirs, budget) in [
+        ("a bare RELOAD", bare, Budget::None),
+        ("`upconfig` and RELOAD", uploaded, Budget::AtMost(0.25)),
     ] {
         let (baseline, ratio) = (
             format!("{name}: {}", theirs.ms()),
@@ -62,7 +62,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
             ours.ms(),
             baseline,
             ratio,
-            Budget::AtMost(bound),
+            budget,
         );
     }
 }

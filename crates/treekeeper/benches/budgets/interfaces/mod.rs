@@ -23,8 +23,8 @@ const RUNS_MAX: usize = 3;
 enum Target {
     /// At most this many syncs.
     Syncs(u8),
-    /// This many times as fast as the kazoo script that dumps the same subtree.
-    AheadOfScript(u8),
+    /// Twice as fast as the kazoo script that dumps the same subtree.
+    AheadOfScript,
 }
 
 const USUAL: Target = Target::Syncs(3);
@@ -84,7 +84,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         for (task, seconds) in times.tasks {
             let baseline = match task.target {
                 Target::Syncs(_) => &times.syncs,
-                Target::AheadOfScript(_) => &times.scripts,
+                Target::AheadOfScript => &times.scripts,
             };
             let timing = Timing {
                 scenario: scenario.name(),
@@ -138,7 +138,7 @@ fn add_rows(worst: &BTreeMap<Task, Timing>, report: &mut Report) {
     for (task, timing) in sorted {
         let (yardstick, budget) = match task.target {
             Target::Syncs(count) => ("`sync`", Budget::AtMost(count.into())),
-            Target::AheadOfScript(factor) => ("kazoo script", Budget::times_as_fast(factor.into())),
+            Target::AheadOfScript => ("kazoo script", Budget::times_as_fast(2.0)),
         };
         let is_worst = group != Some((task.interface, task.target));
         group = Some((task.interface, task.target));

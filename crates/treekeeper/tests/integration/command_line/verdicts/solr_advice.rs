@@ -62,10 +62,8 @@ fn change_is_listed_until_its_last_document_without_a_reload() {
     );
     // Scripts take each line below the heading for a collection.
     let listed = shop.run("collections").expect(0).stdout;
-    assert!(
-        listed.lines().skip(1).all(|line| line.starts_with("shop ")),
-        "{listed}"
-    );
+    let names = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
+    assert_eq!(names, ["COLLECTION", "logs", "shop"], "{listed}");
 
     shop.node().requests.clear();
     shop.node().documents = vec![30, 40, 50];

@@ -95,7 +95,7 @@ impl FleetReport {
                 name: Some(facts.stages[view.index].name.clone()),
                 sentence: hidden
                     .phrase(&sentence(facts, view.index, &view.decision, &clusters))
-                    .words("."),
+                    .with_full_stop(),
                 commit: view.decision.commit,
                 unapproved: view.decision.unapproved,
                 stuck: false,
@@ -108,8 +108,9 @@ impl FleetReport {
         // A fleet without stages is shown as one unnamed stage.
         if stages.is_empty() {
             let clusters = statuses_of(None);
-            let sentence =
-                waiting_for(&clusters).map_or("Up to date.".into(), |open| phrase!("Waiting for {}.", open));
+            let sentence = waiting_for(&clusters).map_or("Up to date.".into(), |open| {
+                phrase!("Waiting for {}", open).with_full_stop()
+            });
             stages.push(StageReport {
                 name: None,
                 commit: None,

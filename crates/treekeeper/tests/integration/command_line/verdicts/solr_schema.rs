@@ -164,6 +164,11 @@ fn daemon_checks_the_schema_once_and_accepts_an_admin_override() {
     assert_eq!(requests(&shop, "COLSTATUS"), 1);
     assert_eq!(requests(&shop, "/select"), 0);
 
+    let fleet = send("GET /api/v1/fleet", "");
+    assert!(
+        fleet.contains("Waiting for") && fleet.contains("results.") && !fleet.contains("results.."),
+        "{fleet}"
+    );
     let page = send("GET /plan", "");
     assert!(
         page.contains(">Allow reindex") && page.contains("shop holds this field"),

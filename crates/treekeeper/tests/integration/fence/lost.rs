@@ -169,11 +169,15 @@ fn session_lost_during_the_last_reads_is_not_called_a_refusal() {
             .start(&["sync", "--zookeeper", &proxy.connect(fixture.connect())]);
         (proxy, running)
     };
-    let (undisturbed, _) = fixture();
-    let (proxy, running) = through(&undisturbed, BTreeMap::new());
-    running.finish().expect(0);
-    // The last two frames are the transaction and the end of the session.
-    let transaction = proxy.counted() - 2;
+    let frames = || {
+        let (undisturbed, _) = fixture();
+        let (proxy, running) = through(&undisturbed, BTreeMap::new());
+        running.finish().expect(0);
+        proxy.counted()
+    };
+    // The last two frames are the transaction and the end of the session. On ZooKeeper 3.4, which ends the first
+    // connection, the first sync after the server's start can have more frames than later ones.
+    let transaction = frames().min(frames()) - 2;
 
     side_by_side(transaction - 3..transaction, |frame| {
         let (fixture, [before, _]) = fixture_with(Some(SHORT));

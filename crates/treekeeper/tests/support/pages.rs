@@ -388,11 +388,11 @@ fn replaced_word(word: &str) -> String {
     format!("{core}{end}")
 }
 
-/// Returns the words of a text that are not short commit ids.
+/// Returns the words of a text that are not short commit ids, or ranges of them.
 fn without_ids(text: &str) -> Vec<&str> {
     let is_id = |word: &str| word.len() == 12 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     text.split_whitespace()
-        .filter(|word| !is_id(word.trim_end_matches(':')))
+        .filter(|word| !word.trim_end_matches([':', ',']).split("..").all(is_id))
         .collect()
 }
 

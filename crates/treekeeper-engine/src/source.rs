@@ -1,6 +1,7 @@
 //! An operation's access to the git repository: commits, their files and their ancestry.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use treekeeper_controller::Mirrored;
@@ -759,6 +760,21 @@ impl RepositorySource {
     /// Fails if the mirror cannot be read.
     pub fn last_change(&mut self, revision: &Revision, file: &str) -> Result<BlamedCommit, Failure> {
         Ok(self.mirror_with(revision)?.last_change(revision, file)?)
+    }
+
+    /// Returns the commit that last changed these lines of a file, or removed a line between them.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be read.
+    pub fn last_change_within(
+        &mut self,
+        revision: &Revision,
+        file: &str,
+        lines: &RangeInclusive<usize>,
+    ) -> Result<BlamedCommit, Failure> {
+        Ok(self
+            .mirror_with(revision)?
+            .last_change_within(revision, file, lines)?)
     }
 
     /// Returns those of these commits that are `ancestor` or descend from it.

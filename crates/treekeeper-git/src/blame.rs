@@ -3,6 +3,7 @@
 //! Like `history`, this module only reports facts; git's output is untrusted text.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use treekeeper_model::{Relation, Revision, file_path};
 
@@ -56,10 +57,28 @@ impl Mirror {
     /// Returns the commit that last changed a file or directory below the directory of the tree files; its line is 1.
     pub fn last_change(&mut self, revision: &Revision, file: &str) -> Result<BlamedCommit, GitError> {
         let path = self.full_path(file);
+        self.last_logged(revision, &["--", &path])
+    }
+
+    /// Returns the commit that last changed these lines of a file, or removed a line between them; its line is 1.
+    pub fn last_change_within(
+        &mut self,
+        revision: &Revision,
+        file: &str,
+        lines: &RangeInclusive<usize>,
+    ) -> Result<BlamedCommit, GitError> {
+        let range = format!("-L{},{}:{}", lines.start(), lines.end(), self.full_path(file));
+        self.last_logged(revision, &[&range, "--"])
+    }
+
+    /// Returns the newest commit that `git log` selects with these arguments.
+    fn last_logged(&mut self, revision: &Revision, selection: &[&str]) -> Result<BlamedCommit, GitError> {
         let format = "--format=%H%x00%an <%ae>%x00%at%x00%s%x00%P%x00";
         self.repairing(|mirror| {
             let log = ["--literal-pathspecs"].into_iter().chain(LOG_ONE);
-            let arguments = log.chain([format, revision.as_str(), "--", &path]);
+            let arguments = log
+                .chain([format, revision.as_str()])
+                .chain(selection.iter().copied());
             let output = mirror.git(arguments, Input::Empty)?;
             let mut fields = output.split(|byte| *byte == 0).map(String::from_utf8_lossy);
             let mut field = || fields.next().map(|field| field.into_owned());

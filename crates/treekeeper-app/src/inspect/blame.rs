@@ -2,6 +2,7 @@
 //! deployed it, and whether the live tree matches.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
@@ -233,20 +234,19 @@ fn across_moves(
 /// Returns the properties that one tree file gives a znode. The key `None` is the znode, with all of them.
 fn definitions(source: Arc<SourceFile>, path: &ZnodePath, rules: &Rules) -> Values {
     let file = treefile::parse_with(source, &rules.parse_limits, &rules.files).0;
-    let Some(found) = layer::origins(&[file], rules, path) else {
+    let Some(found) = layer::origins(std::slice::from_ref(&file), rules, path) else {
         return Definitions::new();
     };
+    let block = enclosing_lines(&file, &found);
 
     let mut all = Definitions::new();
     let mut whole = BTreeMap::new();
     for property in found.properties {
-        let origin = &property.origin;
         let definition = Definition {
-            line: origin.line(),
+            line: property.origin.line(),
+            has_more_lines: property.value.as_text().is_some_and(|text| text.contains('\n')),
             value: BTreeMap::from([(property.key.clone(), property.value)]),
-            has_more_lines: origin.source.bytes[origin.span()]
-                .trim_ascii_end()
-                .contains(&b'\n'),
+            block: block.clone(),
         };
         whole.extend(definition.value.clone());
         all.insert(Some(property.key), definition);
@@ -257,9 +257,22 @@ fn definitions(source: Arc<SourceFile>, path: &ZnodePath, rules: &Rules) -> Valu
             line: found.nodes[0].line(),
             value: whole,
             has_more_lines: true,
+            block,
         },
     );
     all
+}
+
+/// Returns the lines from a znode's first definition to the next znode behind its last one; `None` if none follows.
+fn enclosing_lines(file: &FileTree, found: &NodeOrigins) -> Option<RangeInclusive<usize>> {
+    let properties = found.properties.iter().map(|it| &it.origin);
+    let own = found.nodes.iter().chain(properties).map(|it| it.span().start);
+    let (first, last) = (own.clone().min()?, own.max()?);
+    let starts = file.nodes.iter().map(|node| node.at as usize);
+    let next = starts.filter(|start| *start > last).min()?;
+    // Git counts only line feeds.
+    let line = |at: usize| file.source.bytes[..at].split(|byte| *byte == b'\n').count();
+    Some(line(first)..=line(next))
 }
 
 /// Returns the second change if it descends from the first, and otherwise the first.
@@ -385,6 +398,7 @@ fn leaf_definition<'a>(
         line: source.readable().line_at(leaf.at.start),
         value: own.map(|leaf| leaf.text.clone()),
         has_more_lines: own.is_some_and(|leaf| leaf.text.contains('\n')),
+        block: None,
     };
     Definitions::from([(path, definition)])
 }

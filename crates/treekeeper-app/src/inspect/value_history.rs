@@ -4,6 +4,7 @@
 //! So the search goes on in the commit's parent for as long as the file defines the same value there.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use treekeeper_engine::RepositorySource;
@@ -22,6 +23,8 @@ pub(super) struct Definition<V> {
     pub value: V,
     /// Whether the value has further lines, whose changes and removals git would not report.
     pub has_more_lines: bool,
+    /// The lines that enclose the value, if they are known. Commits that leave them alone need no comparison.
+    pub block: Option<RangeInclusive<usize>>,
 }
 
 /// The last change of a value within its file.
@@ -36,6 +39,7 @@ pub(super) struct LastChange {
 enum EarlierValue {
     Same {
         line: usize,
+        block: Option<RangeInclusive<usize>>,
     },
     Different,
     /// The file had no definitions, or another name.
@@ -66,7 +70,10 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
             return EarlierValue::Unknown;
         };
         match definitions.get(key) {
-            Some(earlier) if earlier.value == wanted[key].value => EarlierValue::Same { line: earlier.line },
+            Some(earlier) if earlier.value == wanted[key].value => EarlierValue::Same {
+                line: earlier.line,
+                block: earlier.block.clone(),
+            },
             None if definitions.is_empty() => EarlierValue::Absent,
             _ => EarlierValue::Different,
         }
@@ -103,7 +110,7 @@ pub(super) fn last_changes<K: Ord + Clone, V: PartialEq>(
                 .parent
                 .clone()
                 .map(|parent| (compare(repository, &parent, key), parent));
-            if let Some((EarlierValue::Same { line }, parent)) = earlier {
+            if let Some((EarlierValue::Same { line, .. }, parent)) = earlier {
                 pending.entry(parent).or_default().push((key, line));
             } else {
                 let is_first = matches!(earlier, Some((EarlierValue::Absent, _)));
@@ -127,14 +134,22 @@ fn last_of_file(
     revision: &Revision,
     compare: &mut impl FnMut(&mut RepositorySource, &Revision) -> EarlierValue,
 ) -> Result<Option<BlamedCommit>, Problem> {
-    let mut change = repository.last_change(revision, file)?;
+    let mut last = None::<BlamedCommit>;
     // Each step reads another version, of which `compare` has a bound.
-    while let Some(parent) = change.parent.clone() {
-        match compare(repository, &parent) {
-            EarlierValue::Same { .. } => change = repository.last_change(&parent, file)?,
+    while let Some(from) = last.as_ref().map_or(Some(revision), |it| it.parent.as_ref()) {
+        let block = match compare(repository, from) {
+            EarlierValue::Same { block, .. } => block,
             EarlierValue::Different | EarlierValue::Absent => break,
             EarlierValue::Unknown => return Ok(None),
-        }
+        };
+        let of_block = block.and_then(|lines| repository.last_change_within(from, file, &lines).ok());
+        last = match of_block {
+            Some(change) if matches!(compare(repository, &change.commit), EarlierValue::Same { .. }) => {
+                Some(change)
+            }
+            // The value can also change elsewhere, such as with the name of its parent.
+            _ => Some(repository.last_change(from, file)?),
+        };
     }
-    Ok(Some(change))
+    Ok(last)
 }

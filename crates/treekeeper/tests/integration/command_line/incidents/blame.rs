@@ -156,6 +156,51 @@ fn blame_credits_the_commit_that_last_changed_the_value() {
 }
 
 #[test]
+fn blame_credits_the_revert_of_a_later_line_of_a_text() {
+    let fixture = Fixture::new();
+    for (name, last) in [("first", "one"), ("edited", "two"), ("reverted", "one")] {
+        fixture.commit(
+            name,
+            &[("a.zk", &format!("/a\n  text = '''first\n{last}'''\n/b\n"))],
+        );
+    }
+    fixture.treekeeper.run(&["sync"]).expect(0);
+
+    let printed = fixture.printed(&["blame", "/a", "text"]);
+    assert!(printed.contains("commit  <reverted>"), "{printed}");
+}
+
+#[test]
+fn blame_finds_a_removal_behind_many_changes_of_other_znodes() {
+    let fixture = Fixture::new();
+    let commit = |name: &str, parent: &str, extra: &str, busy: usize| {
+        let text = format!("/a\n  x = 1\n{extra}/{parent}\n  /child\n    y = 1\n/busy\n  n = {busy}\n");
+        fixture.commit(name, &[("a.zk", &text)]);
+    };
+    commit("first", "old", "", 0);
+    commit("added", "old", "\n  debug = True\n", 0);
+    commit("removed", "old", "", 0);
+    for busy in 1..=110 {
+        commit(&format!("busy{busy}"), "old", "", busy);
+    }
+    commit("renamed", "new", "", 110);
+    commit("last", "new", "", 111);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+
+    for (path, expected) in [
+        ("/a", "<removed>"),
+        ("/new/child", "<renamed>"),
+        ("/busy", "<last>"),
+    ] {
+        let printed = fixture.printed(&["blame", path]);
+        assert!(
+            printed.contains(&format!("commit  {expected}")),
+            "{path}: {printed}"
+        );
+    }
+}
+
+#[test]
 fn blame_shows_the_sync_that_deployed_a_line() {
     let fixture = Fixture::synced(&[("a.zk", BASE)]);
     let changed = BASE.replace("threads = 1", "threads = 4");

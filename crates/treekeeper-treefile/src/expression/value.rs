@@ -123,11 +123,11 @@ impl PyValue {
         }
     }
 
-    /// Returns the value of a property called `key`: as [`PyValue::into_value`], except that the byte string of
+    /// Returns the value of a property called `key`: as `into_value`, except that the byte string of
     /// a `string_value` stays bytes.
     ///
     /// # Errors
-    /// As [`PyValue::into_value`].
+    /// As `into_value`.
     pub fn to_property_value(self, key: &str) -> EvalResult<Value> {
         match self {
             PyValue::Bytes(bytes) if key == "string_value" => Ok(Value::Bytes(bytes.into_boxed_slice())),

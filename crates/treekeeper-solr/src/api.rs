@@ -33,6 +33,10 @@ pub trait Nodes {
 
     /// Returns the configured URLs.
     fn urls(&self) -> &[Self::Url];
+    /// Returns the same for a request that any node can answer. Those whose last request timed out come last.
+    fn urls_to_try(&self) -> Vec<&Self::Url> {
+        self.urls().iter().collect()
+    }
     /// Returns how many collections are reloaded at a time.
     fn parallel(&self) -> usize;
     /// Returns how long the reload of one collection may take.

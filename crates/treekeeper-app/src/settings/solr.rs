@@ -64,6 +64,7 @@ pub(crate) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
         parallel: keys.parallel,
         checks_handlers: keys.check_handlers,
         polled: Default::default(),
+        late: Default::default(),
         timeout,
     }))
 }

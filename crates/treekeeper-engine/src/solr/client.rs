@@ -1,5 +1,6 @@
 //! The HTTP client for the configured Solr nodes.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -32,6 +33,8 @@ pub struct Solr {
     pub checks_handlers: bool,
     /// The last answer to a daemon's poll.
     pub polled: Arc<Mutex<Option<PolledIndexes>>>,
+    /// The URLs whose last request timed out.
+    pub late: Arc<Mutex<BTreeSet<String>>>,
 }
 
 /// An answer about indexes that later polls of the same commit repeat.
@@ -122,6 +125,13 @@ impl Nodes for Solr {
         &self.urls
     }
 
+    fn urls_to_try(&self) -> Vec<&Address> {
+        let late = self.late.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut urls = Vec::from_iter(&self.urls);
+        urls.sort_by_key(|url| late.contains(&url.to_string()));
+        urls
+    }
+
     fn parallel(&self) -> usize {
         self.parallel
     }
@@ -142,7 +152,16 @@ impl Nodes for Solr {
         deadline: Duration,
     ) -> Result<Response, Unanswered> {
         let address = node.below(&with_query(path, &[parameters, &[("wt", "json")]].concat()));
-        match self.send(address, deadline).await {
+        let sent = self.send(address, deadline).await;
+        let mut late = self.late.lock().unwrap_or_else(PoisonError::into_inner);
+        if !matches!(sent, Err(HttpError::Late { .. })) {
+            late.remove(&node.to_string());
+        } else if !deadline.is_zero() {
+            // A request gets no time if another node has used up a shared limit, which says nothing about this one.
+            late.insert(node.to_string());
+        }
+
+        match sent {
             Ok(reply) => Ok(Response::new(reply.status().as_u16(), reply.body())),
             Err(late @ HttpError::Late { .. }) => Err(Unanswered::Late(late.to_string())),
             Err(error) => Err(Unanswered::Failed(error.to_string())),

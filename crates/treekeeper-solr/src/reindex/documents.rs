@@ -199,7 +199,7 @@ impl<'a, N: Nodes> Documents<'a, N> {
         let path = format!("/{}{}", self.collection.name, self.handler);
         let deadline = QUERY_MAX.min(self.solr.timeout());
         let mut failure = Uncounted::Silent("no node is configured".to_owned());
-        for node in self.solr.urls() {
+        for node in self.solr.urls_to_try() {
             match self.solr.get(node, &path, parameters, deadline).await {
                 Ok(response) => match response.body() {
                     Ok(body) => return Ok(body.clone()),

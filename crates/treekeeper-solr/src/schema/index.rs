@@ -91,7 +91,7 @@ impl Segment {
 /// Asks for the segments of one collection at a time, since each response can have megabytes.
 pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
     let began = solr.now();
-    let mut responsive: Vec<_> = solr.urls().iter().collect();
+    let mut responsive = solr.urls_to_try();
     let mut failure = String::new();
     let mut indexes = Indexes::default();
 

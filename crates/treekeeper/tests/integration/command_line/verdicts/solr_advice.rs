@@ -1,5 +1,8 @@
 //! A change after which searches can miss old documents is listed, and changes nothing else.
 
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
@@ -72,6 +75,25 @@ fn change_is_listed_until_its_last_document_without_a_reload() {
     shop.node().documents = vec![40, 50, 60];
     shop.run("sync").expect(0);
     assert_eq!((row(&shop).as_str(), requests(&shop, "RELOAD")), ("", 0));
+}
+
+#[test]
+fn count_waits_only_once_for_a_frozen_node() {
+    let shop = advised();
+    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+    shop.fixture.configure(&format!(
+        "[solr]\nurl = ['http://{}/solr', '{}']\ntimeout = '5s'",
+        frozen.local_addr().unwrap(),
+        shop.url
+    ));
+    shop.node().documents = vec![30, 40, 50];
+    shop.run("sync").expect(0);
+
+    frozen.set_nonblocking(true).unwrap();
+    let connections = frozen.incoming().map_while(Result::ok);
+    let asked = Vec::from_iter(connections.map(|stream| BufReader::new(stream).lines().next()));
+    assert_eq!(asked.len(), 1, "{asked:?}");
+    assert!(row(&shop).contains("1 of 3"));
 }
 
 #[test]

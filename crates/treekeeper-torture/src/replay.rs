@@ -74,7 +74,8 @@ impl Node {
         } else {
             self.edited = written;
         }
-        (self.data, self.writer) = (data.to_vec(), session);
+        self.data = data.to_vec();
+        self.writer = session;
     }
 }
 
@@ -520,7 +521,8 @@ mod tests {
             }
             node.has(&decode(br#"{"v":2}"#).unwrap())
         };
-        let (edit, merge) = ((r#"{"v":1,"e":1}"#, false), (r#"{"v":2,"e":1}"#, true));
+        let edit = (r#"{"v":1,"e":1}"#, false);
+        let merge = (r#"{"v":2,"e":1}"#, true);
         assert!(is_right(&[edit, merge]));
         assert!(!is_right(&[merge]));
         assert!(!is_right(&[edit, (r#"{"v":1,"e":1}"#, true)]));

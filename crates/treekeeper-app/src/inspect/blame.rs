@@ -267,7 +267,9 @@ fn definitions(source: Arc<SourceFile>, path: &ZnodePath, rules: &Rules) -> Valu
 fn enclosing_lines(file: &FileTree, found: &NodeOrigins) -> Option<RangeInclusive<usize>> {
     let properties = found.properties.iter().map(|it| &it.origin);
     let own = found.nodes.iter().chain(properties).map(|it| it.span().start);
-    let (first, last) = (own.clone().min()?, own.max()?);
+    let first = own.clone().min()?;
+    let last = own.max()?;
+
     let starts = file.nodes.iter().map(|node| node.at as usize);
     let next = starts.filter(|start| *start > last).min()?;
     // Git counts only line feeds.
